@@ -15,6 +15,8 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         case readsWholeProject
         /// ``SetUpServices`` are complete when they exit with 0.
         case completesSetUpServices
+        /// ``InternalServices`` have `x-egress: none`.
+        case closesInternalNetworks
         /// Replicas, global services and jobs wait for the backups that another cluster has made of their volumes.
         case awaitsBackups
         /// Services get a user namespace, a limit on processes and no metadata service. A sandbox or profile that cannot
@@ -37,7 +39,7 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         case .year2027:
             [
                 .awaitsBackups, .refusesMisspeltKeys, .limitsScheduledAttempts, .readsWholeProject,
-                .completesSetUpServices, .containsServices,
+                .completesSetUpServices, .containsServices, .closesInternalNetworks,
                 .guardsWebServices, .rollsBackFailures, .compressesResponses,
             ]
         }
@@ -74,6 +76,12 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         // The stack's reader refuses an unknown year.
         let rules: Set<Rule> = (try? stated(in: Field(root: root)))?.rules ?? []
         var cases: [String] = []
+        let closed = InternalServices(in: root)
+        if rules.contains(.closesInternalNetworks) {
+            try closed.close(in: &root)
+        } else if case let names = closed.opened.joined(separator: ", "), !names.isEmpty {
+            cases.append("a host name or published port opens a way out of internal networks (\(names))")
+        }
         if let unread = files.unread { cases.append("\(unread) is not read (-c names the files)") }
         if rules.contains(.limitsScheduledAttempts) { ScheduledAttempts.limit(in: &root) }
         let setUp = SetUpServices(in: root)

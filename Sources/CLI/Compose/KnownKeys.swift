@@ -93,7 +93,7 @@ enum KnownKeys {
     /// The keys of a service that Compose does not have.
     fileprivate static let extensions = [
         "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-quorum", "x-readiness",
-        "x-rebalance",
+        "x-egress", "x-rebalance",
         "x-schedule", "x-sleep", "x-sticky", ServiceDependency.detailsKey,
     ]
 
@@ -138,7 +138,7 @@ enum KnownKeys {
             "aliases", "driver_opts", "gw_priority", "interface_name", "ipv4_address", "ipv6_address",
             "link_local_ips", "mac_address", "priority",
         ],
-        "ports[]": ["app_protocol", "host_ip", "mode", "name", "protocol", "published", "target"],
+        "ports[]": ["app_protocol", "host_ip", "mode", "name", "protocol", "published", "target", "x-allow"],
         "post_start[]": hook,
         "pre_stop[]": hook,
         "secrets[]": file,

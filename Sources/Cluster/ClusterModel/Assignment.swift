@@ -257,6 +257,8 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var followsUnhealthy = false
     /// Whether its replica has been unready for long enough to suggest a deadlock. Each node measures that itself.
     public var isLongUnready = false
+    /// The task's labels of ``AllowedClients`` for ``ports``.
+    public var allowedClients: [String: String] = [:]
 
     public init(
         network: NetworkID, task: TaskID, node: NodeID, address: IPv4Address, serviceName: String, taskName: String,
@@ -311,6 +313,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(19, "is_stopping", &isStopping)
         try coder.field(20, "is_member", &isMember)
         try coder.field(21, "follows_unhealthy", &followsUnhealthy)
+        try coder.map(30, "allowed_clients", &allowedClients)
     }
 }
 

@@ -76,7 +76,9 @@ public struct HostFirewall {
             switch words.first {
             case "table" where words.count > 2:
                 (table, isOwned, sets) = ("\(words[1]) \(words[2])", false, [:])
-                isForeign = families.contains(String(words[1])) && !["swarm", "swarm_forward"].contains(words[2])
+                isForeign =
+                    families.contains(String(words[1]))
+                    && !["swarm", "swarm_forward", "swarm_guard"].contains(words[2])
             case "flags": isOwned = isOwned || words.dropFirst().joined().split(separator: ",").contains("owner")
             case "set" where words.count > 1:
                 let body = Self.takeBlock(&rest)

@@ -104,6 +104,7 @@ struct DesiredState: Hashable, Sendable {
     var departing: Set<String> = []
     /// Nil while a cluster member waits for its view: the rules stay as they are.
     var isolation: IngressIsolation?
+    var egress = EgressFilter()
 
     var locals: [LocalNetwork] { networks.compactMap(\.local) }
 }

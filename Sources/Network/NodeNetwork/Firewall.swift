@@ -18,9 +18,19 @@ public enum Firewall {
         _ = try run(ruleset, flags: 0)
     }
 
-    /// The rules of a table as nft prints them, without counters and handles. Nil if the table does not exist.
-    public static func listing(of table: String) -> String? {
-        try? run("list table \(table)", flags: UInt32(NFT_CTX_OUTPUT_STATELESS))
+    public enum Detail: Sendable {
+        /// Omits the elements of named sets.
+        case rulesOnly
+        case withElements
+        /// Includes counters and expiry times.
+        case withState
+    }
+
+    /// A table as nft prints it, without handles. Nil if the table does not exist.
+    public static func listing(of table: String, _ detail: Detail = .withElements) -> String? {
+        let stateless = detail == .withState ? 0 : UInt32(NFT_CTX_OUTPUT_STATELESS)
+        return try? run(
+            "list table \(table)", flags: stateless | (detail == .rulesOnly ? UInt32(NFT_CTX_OUTPUT_TERSE) : 0))
     }
 
     /// The packet count of a named counter, or nil if it does not exist.

@@ -30,7 +30,7 @@ struct IngressIsolation: Hashable, Sendable {
             let allocation = ingress.allocation
         else { return }
         let network = DesiredNetwork(ingress, allocation, node: node)
-        for (id, local) in tasks where view.isolatesIngress || local.task.spec.isConfined {
+        for (id, local) in tasks where view.isolatesIngress || local.task.spec.needsIsolation {
             for attachment in local.task.networks where attachment.network == ingress.id {
                 ports.append(
                     Port(
@@ -72,6 +72,16 @@ struct IngressIsolation: Hashable, Sendable {
             ($0, "{ type filter hook \($0) priority filter; policy accept; }")
         }
         return Rulesets.table(NetworkLimits.isolationTable, chains, rules)
+    }
+}
+
+extension TaskSpec {
+    /// Other tasks in the ingress network would be a way around all guards but that of the metadata service.
+    fileprivate var needsIsolation: Bool {
+        isConfined
+            || container.labels.contains {
+                ContainerSpec.isGuard($0) && $0.value != EgressRule.Reach.allButMetadata.rawValue
+            }
     }
 }
 

@@ -9,7 +9,7 @@ import Synchronization
 final class KernelNetwork: Sendable {
     /// The tables that this module keeps in the host's namespace and in the node's.
     enum RuleTable: Hashable {
-        case host, node, forwarding, isolation
+        case host, node, forwarding, isolation, egress, clients
         case hostIPv6, nodeIPv6, forwardingIPv6
 
         var name: String {
@@ -17,14 +17,25 @@ final class KernelNetwork: Sendable {
             case .host, .node: AddressFamily.ipv4.table
             case .forwarding: AddressFamily.ipv4.forwardingTable
             case .isolation: NetworkLimits.isolationTable
+            case .egress, .clients: NetworkLimits.guardTable
             case .hostIPv6, .nodeIPv6: AddressFamily.ipv6.table
             case .forwardingIPv6: AddressFamily.ipv6.forwardingTable
             }
         }
 
+        /// All tables that are set together.
+        var names: [String] { self == .egress ? [name, NetworkLimits.markingTable] : [name] }
+
+        /// Nil if no table exists. The guards' sets are left out, because packets change them.
+        var listing: String? {
+            let detail: Firewall.Detail = name == NetworkLimits.guardTable ? .rulesOnly : .withElements
+            let found = names.compactMap { Firewall.listing(of: $0, detail) }
+            return found.isEmpty ? nil : found.joined()
+        }
+
         /// The message for a table that was changed externally.
         var difference: String {
-            let place = [.node, .nodeIPv6, .isolation].contains(self) ? "the node's namespace" : "the host"
+            let place = [.node, .nodeIPv6, .isolation, .egress].contains(self) ? "the node's namespace" : "the host"
             return "the rules of \(place) in table \(name) differ"
         }
     }
@@ -52,6 +63,7 @@ final class KernelNetwork: Sendable {
     let hostPorts = Mutex<HostPortState?>(nil)
     let ipv6 = Mutex(IPv6State())
     let unguardedPorts = Mutex<[UnguardedPorts]>([])
+    let guards = Mutex(GuardState())
     let repairs = Mutex(RepairState())
 
     init(folder: String, thread: NamespaceThread, process: NetworkProcess) throws {
@@ -77,6 +89,10 @@ final class KernelNetwork: Sendable {
         attaching: TaskID? = nil
     ) throws -> Int? {
         let ports = claim(wanted)
+        let barred = try filterEgress(desired, attaching: attaching, isRepair: isRepair)
+        let namespaces = barred.isEmpty ? namespaces : namespaces.filter { !barred.contains($0.key) }
+        let clients = ClientFilter(ports)
+        try filterClients(clients, keepsFormer: true, isRepair: isRepair)
         flows.announce(ports)
         let settled = repairs.withLock { $0.settled }
         let delta = isRepair ? nil : settled.flatMap { StateDelta(from: $0, to: desired, attaching: attaching) }
@@ -108,6 +124,7 @@ final class KernelNetwork: Sendable {
             FlowTracking.adapt()
         }
         try apply(Rulesets.host(ports, locals: desired.locals), to: .host, looks: isRepair)
+        try filterClients(clients, keepsFormer: false)
         trackForContainers()
         try reach(desired.locals)
         try followIPv6(desired, isRepair: isRepair)
@@ -290,11 +307,11 @@ final class KernelNetwork: Sendable {
     func apply(_ rules: String, to table: RuleTable, looks: Bool = true) throws {
         let former = state.withLock { $0.rules[table] }
         if !looks, former?.text == rules, former?.listing != nil { return }
-        let listing = Firewall.listing(of: table.name)
+        let listing = table.listing
         if let listing, former?.text == rules, former?.listing == listing { return }
         try Firewall.apply(rules)
         if let known = former?.listing, known != listing { noteRepairs(of: [table.difference]) }
-        let now = Firewall.listing(of: table.name)
+        let now = table.listing
         state.withLock { $0.rules[table] = Rules(text: rules, listing: now) }
     }
 
@@ -303,12 +320,12 @@ final class KernelNetwork: Sendable {
     /// Removes a table if it exists.
     func remove(_ table: RuleTable) throws {
         state.withLock { _ = $0.rules.removeValue(forKey: table) }
-        if Firewall.listing(of: table.name) != nil { try Firewall.apply(Rulesets.removal(of: table.name)) }
+        if table.listing != nil { try Firewall.apply(table.names.map(Rulesets.removal).joined()) }
     }
 
     /// A message if the table was changed externally. Called in the table's namespace.
     func differences(in table: RuleTable) -> [String] {
-        let listing = Firewall.listing(of: table.name)
+        let listing = table.listing
         return state.withLock { $0.rules[table]?.listing != listing } ? [table.difference] : []
     }
 
@@ -328,7 +345,7 @@ final class KernelNetwork: Sendable {
             return found + differences(in: .node)
         }
         found += try hostDifferences(desired.locals) + ipv6Differences(desired) + differences(in: .host)
-        found += try hostFirewallDifferences()
+        found += try hostFirewallDifferences() + guardDifferences()
         return found + portConflicts(ports) + closedRelays + [flows.failure].compactMap { $0 }
     }
 
@@ -427,6 +444,7 @@ final class KernelNetwork: Sendable {
         var netlink = try NetlinkSocket()
         try KernelNetwork.delete(NetworkLimits.hostLink, &netlink)
         try remove(.host)
+        try remove(.clients)
         // One at a time, so that a rule that is already gone or cannot be removed does not block the others.
         for command in HostFirewall(try Firewall.ruleset()).removals { try? Firewall.apply(command + "\n") }
         // Delete the links explicitly, because a container's descriptor may keep the namespace alive for a while.

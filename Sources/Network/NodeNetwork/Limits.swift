@@ -77,6 +77,17 @@ enum NetworkLimits {
     static let ipv6ForwardingTable = "ip6 swarm_forward"
     /// The table of ``IngressIsolation``, in the node's namespace.
     static let isolationTable = "bridge swarm"
+    /// The table of ``EgressFilter`` in the node's namespace, and of ``ClientFilter`` in the host's.
+    static let guardTable = "inet swarm_guard"
+    static let markingTable = "bridge swarm_guard"
+    /// The most records of refused traffic for each guard and IP version, and their lifetime after the last packet.
+    static let refusals = 1_024
+    static let refusalSeconds = 3_600
+    /// The common address, then those of AWS, Google, Azure, Alibaba, Tencent, Oracle, Scaleway and Linode.
+    static let metadataAddresses = """
+        169.254.169.254 169.254.170.2 fd00:ec2::254 fd20:ce::254 168.63.129.16 100.100.100.200 169.254.0.23
+        192.0.0.192 fd00:c1::a9fe:a9fe 169.254.42.42 fd00:42::42 fd00:a9fe:a9fe::1
+        """
     static let containerTable = "ip swarm_dns"
     /// The table for virtual IPs. It is in each container's namespace, like `containerTable`.
     static let servicesTable = "ip swarm_services"

@@ -39,6 +39,7 @@ extension NodeNetwork {
 
     private func checkAttachment(of local: LocalTask) async throws {
         try checkLANs(of: local)
+        try checkGuards(of: local)
         try await checkPorts(of: local)
         try checkSubnets(of: local)
     }
@@ -175,6 +176,7 @@ extension NodeNetwork {
             throw Failure(.failedPrecondition, "container \(container.task.name) is not attached to its networks")
         }
         try checkSubnets(of: changed)
+        try checkGuards(of: changed)
         let present = links(of: id)
         place(container)
         do {
@@ -417,8 +419,10 @@ extension NodeNetwork {
 extension ServedContainer {
     fileprivate init(_ local: LocalTask, search: [String]) {
         let asked = local.task.spec.container.dns.nameservers
+        // Forwarded names would be a way out.
+        let usesHosts = asked.isEmpty && local.task.spec.container.egress != EgressRule(.nothing)
         self.init(
-            task: local.task.id, networks: local.task.networks.map(\.network), upstreams: asked.isEmpty ? nil : asked,
+            task: local.task.id, networks: local.task.networks.map(\.network), upstreams: usesHosts ? nil : asked,
             search: search)
         if case .plain(let container) = local.place {
             networks = container.endpoints.map(\.network)

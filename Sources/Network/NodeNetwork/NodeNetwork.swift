@@ -131,6 +131,7 @@ public actor NodeNetwork {
         guard threads == nil else { return }
         _ = try OverlayThreads.asked()
         _ = try KernelNetwork.askedFirewallOrder()
+        _ = try KernelNetwork.askedMetadataAddresses()
         try File.createFolders(runFolder, mode: 0o700)
         let thread = try NamespaceThread()
         try thread.start(name: "network")
@@ -261,6 +262,7 @@ public actor NodeNetwork {
             for index in state.networks.indices { state.networks[index].isInternal = true }
         }
         state.departing = lingering.links
+        state.egress = EgressFilter(state.endpoints, tasks: tasks, view: part?.view)
         state.isolation = IngressIsolation()
         if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }
         // A network that has left the view is kept as long as a container has an address in it.
@@ -338,6 +340,7 @@ public actor NodeNetwork {
             try threads.kernel.open().differences(state, ports: ports, namespaces: namespaces)
                 + services.differences(threads.thread, named: named)
         }
+        findings.refusals = try await threads.thread.run { try threads.kernel.open().refusals() }
         findings.differences += try await lanDifferences()
         findings.differences += underlayDifferences() + (viewFile.difference.map { [$0] } ?? [])
         do {

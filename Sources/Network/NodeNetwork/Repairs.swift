@@ -11,6 +11,7 @@ public struct NetworkFindings: Hashable, Sendable {
     public var counters: NetworkCounters?
     /// Oldest first.
     public var repairs: [NetworkRepair] = []
+    public var refusals: [RefusedTraffic] = []
     /// Nil if there are none to expect.
     public var paths: [NetworkPath]? = []
 }

@@ -23,6 +23,8 @@ struct PortTranslation: Hashable, Sendable {
     var isForeign = false
     /// Host addresses at which a program has the port.
     var foreignAddresses: [IPv4Address] = []
+    /// ``AllowedClients``; nil admits all. During an update, the lists of all targets that have one are joined.
+    var clients: [AddressBlock]?
 
     /// Whether the host's IPv4 rules forward the port. IPv6 traffic is relayed instead.
     var isLed: Bool { hostPort.led != nil }
@@ -79,11 +81,13 @@ struct PortTable: Hashable, Sendable {
         lostAddresses = abandoned
         var collected: [Key: (protocol: PortProtocol, targets: Set<PortTranslation.Target>)] = [:]
         var shared: Set<Key> = []
-        func add(_ port: PortConfig, at address: IPv4Address) {
+        var clients: [Key: Set<AddressBlock>] = [:]
+        func add(_ port: PortConfig, at address: IPv4Address, _ labels: [String: String]) {
             // An invalid host address must not fall back to all addresses, so skip the port.
             guard port.publishedPort != 0, let binding = port.binding else { return }
             let key = Key(protocol: port.protocol.word, port: port.publishedPort, binding: binding)
             if port.mode == .ingress { shared.insert(key) }
+            if let list = AllowedClients.of(port, in: labels) { clients[key, default: []].formUnion(list) }
             collected[key, default: (port.protocol, [])].targets
                 .insert(PortTranslation.Target(address: address, port: port.targetPort))
         }
@@ -124,17 +128,20 @@ struct PortTable: Hashable, Sendable {
                 let isReached = isLocal ? tasks[endpoint.task] != nil : ingressAddress != nil
                 guard endpoint.isServing, isReached, !unready.contains(endpoint.task) else { continue }
                 let address = (isLocal ? tasks[endpoint.task].flatMap(enter) : nil) ?? endpoint.address
-                for port in published { add(port, at: address) }
+                for port in published { add(port, at: address, endpoint.allowedClients) }
             }
         }
         for task in tasks.values where !task.awaitsStart && !unready.contains(task.task.id) {
-            for port in task.task.ports where port.mode == .host { enter(task).map { add(port, at: $0) } }
+            for port in task.task.ports where port.mode == .host {
+                enter(task).map { add(port, at: $0, task.task.spec.container.labels) }
+            }
         }
         (localAddresses, hiddenFromClients) = (local.sorted(), hidden.sorted())
         ports = collected.sorted { $0.key < $1.key }.map { key, value in
             PortTranslation(
                 protocol: value.protocol, port: key.port, binding: key.binding, innerPort: key.port,
-                targets: value.targets.sorted(), isShared: shared.contains(key))
+                targets: value.targets.sorted(), isShared: shared.contains(key),
+                clients: clients[key]?.sorted { $0.description < $1.description })
         }
         // Assign provisional inner ports. ``KernelNetwork/claim(_:)`` replaces them, since it knows the previous ones.
         var numbers = InnerPorts()

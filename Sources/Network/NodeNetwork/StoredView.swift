@@ -144,7 +144,11 @@ enum StoredView {
         write(endpoint.ownNames, to: &writer)
         writer.writePrefixed(string: endpoint.stack)
         write(endpoint.virtualIPs, to: &writer)
-        for port in endpoint.ports { writer.writePrefixed(string: port.hostAddress ?? "") }
+        for port in endpoint.ports {
+            // The allowed clients follow the address. An older program cannot read that, and leaves the port closed.
+            let clients = endpoint.allowedClients[AllowedClients.label(of: port)].map { " " + $0 } ?? ""
+            writer.writePrefixed(string: (port.hostAddress ?? "") + clients)
+        }
         var newer: UInt8 = (endpoint.isStopping ? stoppingFlag : 0) | (endpoint.isMember ? memberFlag : 0)
         if endpoint.followsUnhealthy { newer |= followsUnhealthyFlag }
         if endpoint.isLongUnready { newer |= longUnreadyFlag }
@@ -221,8 +225,12 @@ enum StoredView {
         }
         if version > portsVersion {
             for index in endpoint.ports.indices {
-                let address = try reader.readPrefixedString(maximum: greatestTextBytes)
-                if !address.isEmpty { endpoint.ports[index].hostAddress = address }
+                let parts = try reader.readPrefixedString(maximum: greatestTextBytes)
+                    .split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+                if !parts[0].isEmpty { endpoint.ports[index].hostAddress = parts[0] }
+                if parts.count > 1 {
+                    endpoint.allowedClients[AllowedClients.label(of: endpoint.ports[index])] = parts[1]
+                }
             }
             let flags = try reader.readUInt8()
             endpoint.keepsClientAddress = flags & 1 != 0

@@ -70,6 +70,8 @@ extension EngineAPI {
         }
         warnings += ServiceChanges.keepContainerName(
             of: current, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole, tables)
+        warnings += ServiceChanges.keepGuards(
+            of: current.spec, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole)
         let isReviewed = WriterDeclaration(exchange).isReviewed
         let protection = KeptProtection(
             spec, replacing: current.spec, isWhole: body.value.isWhole, isReviewed: isReviewed, in: tables)

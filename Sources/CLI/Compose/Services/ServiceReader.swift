@@ -54,6 +54,7 @@ struct ServiceReader {
         if uses.isEmpty { uses = try networks(service["networks"]) }
         try checkSidecar()
         try checkNetworks()
+        try readGuards()
         try readPlacementKeys()
         if service.declinesBackups { unsavedTargets = ["*"] }
         if !unsavedTargets.isEmpty { spec.kitSkips.formUnion(unsavedTargets) }

@@ -94,11 +94,25 @@ enum MergedLists {
         for port in second.compactMap(read).joined() { later.insert(port) }
         // The reader reports the first port over the limit.
         guard later.ports.count <= ComposeLimits.servicePorts else { return first + second }
+        func allowed(_ item: Element) -> Element? { Field(root: item)["x-allow"]?.element }
+        var lists: [String: Element] = [:]
         let kept = first.flatMap { item -> [Element] in
             guard let ports = read(item) else { return [item] }
+            if let list = allowed(item) { for port in ports { lists[AllowedClients.label(of: port)] = list } }
             let left = ports.filter { !later.contains($0) && !later.collides(with: $0) }
-            return left.count == ports.count ? [item] : left.map { PortNotation.element($0, at: item.place) }
+            return left.count == ports.count
+                ? [item] : left.map { PortNotation.element($0, at: item.place).appending("x-allow", allowed(item)) }
         }
-        return kept + second
+        if lists.isEmpty { return kept + second }
+        // A later port keeps the `x-allow` of its target, unless it states one.
+        return kept
+            + second.flatMap { item -> [Element] in
+                guard allowed(item) == nil, let ports = read(item) else { return [item] }
+                let inherited = ports.map { lists[AllowedClients.label(of: $0)] }
+                if item.isMap || inherited.allSatisfy({ $0 == nil }) {
+                    return [item.appending("x-allow", inherited[0])]
+                }
+                return zip(ports, inherited).map { PortNotation.element($0, at: item.place).appending("x-allow", $1) }
+            }
     }
 }

@@ -81,7 +81,8 @@ enum Merging {
         if path.first == "volumes", path.dropFirst(2) == ["x-backup", "keep"] { return true }
         guard let setting = setting(path) else { return false }
         return [
-            ["command"], ["entrypoint"], ["healthcheck", "test"], ["x-readiness", "exec"], ["x-pre-deploy", "command"],
+            ["x-egress"], ["command"], ["entrypoint"], ["healthcheck", "test"], ["x-readiness", "exec"],
+            ["x-pre-deploy", "command"],
             ["x-pre-deploy", "entrypoint"], ["x-http", "host"], ["x-http", "redirect_from"],
         ].contains(setting)
     }

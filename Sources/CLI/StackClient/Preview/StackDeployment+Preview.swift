@@ -71,6 +71,14 @@ extension StackDeployment {
                 "nothing was deployed: the network_mode of \(sidecar.key) needs version \(StoredFeature.sidecar.since) "
                     + "on every node: `swarmctl node ls` shows which to upgrade")
         }
+        // It would also store the labels of guards, which nothing enforces.
+        if let guarded = plan.services.first(where: \.spec.task.container.hasGuards),
+            try await engine.hasNode(before: StoredFeature.trafficGuard.since)
+        {
+            throw CommandFailure(
+                "nothing was deployed: the x-egress or x-allow of \(guarded.key) needs version "
+                    + "\(StoredFeature.trafficGuard.since) on every node: `swarmctl node ls` shows which to upgrade")
+        }
         var future = self
         _ = future.previewObjects()
         let removed = prunes ? surplusServices : []

@@ -120,7 +120,7 @@ struct NetworkReport: Sendable {
 
 extension EngineClient {
     /// Returns the reports of all nodes, sorted by name. Slow nodes time out.
-    fileprivate func networkReports() async throws -> [NetworkReport] {
+    func networkReports() async throws -> [NetworkReport] {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
         let reports = await withTaskGroup(of: NetworkReport.self) { group in
             var reports: [NetworkReport] = []

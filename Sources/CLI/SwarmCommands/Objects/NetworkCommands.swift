@@ -7,7 +7,7 @@ struct NetworkCommand: AsyncParsableCommand {
         commandName: "network", abstract: "Manage networks",
         subcommands: [
             NetworkList.self, NetworkCreate.self, NetworkInspect.self, NetworkRemove.self, NetworkConnect.self,
-            NetworkDisconnect.self, NetworkPrune.self, NetworkCheck.self,
+            NetworkDisconnect.self, NetworkPrune.self, NetworkCheck.self, NetworkRefused.self,
         ])
 }
 

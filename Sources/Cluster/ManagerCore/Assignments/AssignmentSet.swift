@@ -370,6 +370,13 @@ extension ClusterTask {
                 lacksPort: isServing && status.lacksPort)
             (endpoint.idleNames, endpoint.isStopping) = (idleNames, isStopping && !idleNames.isEmpty)
             endpoint.isMember = isMember
+            if !endpoint.ports.isEmpty, spec.container.hasGuards {
+                for port in endpoint.ports {
+                    // The standard form has a bounded length.
+                    endpoint.allowedClients[AllowedClients.label(of: port)] =
+                        AllowedClients.of(port, in: spec.container.labels)?.map(\.description).joined(separator: ",")
+                }
+            }
             return endpoint
         }
     }

@@ -59,6 +59,7 @@ extension ServiceValidation {
         let settings = [
             ("ports", !spec.ports.isEmpty), ("routes", !spec.httpRoutes.isEmpty),
             ("host names", !container.hosts.isEmpty || !container.hostname.isEmpty),
+            ("x-egress and x-allow", container.hasGuards),
             ("DNS settings", container.dns != DNSConfig()),
             ("sysctls of the network", container.sysctls.keys.contains { $0.hasPrefix("net.") }),
         ]
@@ -67,6 +68,22 @@ extension ServiceValidation {
         guard let owner = name == spec.name ? spec : tables.service(named: name)?.spec else { return }
         if let refusal = owner.refusal(ofSidecar: spec) { throw refuse(refusal) }
         try checkTraffic(of: owner, sidecar: spec.name)
+    }
+
+    static func checkGuards(_ spec: ServiceSpec, _ former: ServiceSpec?, _ tables: ClusterTables) throws(Failure) {
+        let misplaced = spec.labels.filter { ContainerSpec.isGuard($0) && former?.labels[$0.key] == nil }
+        if let label = misplaced.keys.min() {
+            throw refuse(
+                "the label \(label) has no effect on a service: give it to the containers, by --container-label or labels"
+            )
+        }
+        guard spec.task.container.hasGuards else { return }
+        if let refusal = StoredFeature.refusal(of: [.trafficGuard], in: tables) { throw refusal }
+        let lan = spec.task.networks.compactMap { tables.networks[$0.network]?.spec }.first { !$0.isOverlay }
+        try spec.task.container.checkGuards(
+            ports: spec.ports, former: former?.task.container.labels ?? [:],
+            bypass: spec.task.predefinedNetwork == .host
+                ? "the network host" : lan.map { "the macvlan network \($0.name)" })
     }
 
     /// The limits of DNS (RFC 1035 section 2.3.4) for a name and for each of its labels.

@@ -31,6 +31,7 @@ public enum ServiceValidation {
         try checkStartLabels(spec)
         try checkContainerLabels(spec, existing?.spec)
         try checkSidecars(spec, tables)
+        try checkGuards(spec, existing?.spec, tables)
         try checkPorts(spec, existing, tables)
         try checkRoutes(spec, existing, tables)
         try checkTrafficRules(spec, existing)

@@ -124,6 +124,10 @@ extension PlainContainers {
             "Your kernel does not support \($0). Limitation discarded."
         }
         let mode = LocalNetworks.Mode(definition)
+        let bypass = mode == .host ? "the network host" : "the network of another container"
+        try task.spec.container.checkGuards(
+            ports: try definition.publishedPorts().map { PortConfig(protocol: $0.kind, targetPort: $0.target) },
+            bypass: mode.mayPublish ? nil : bypass)
         if !mode.mayPublish, try !definition.publishedPorts().isEmpty {
             if case .container = mode {
                 throw Failure(

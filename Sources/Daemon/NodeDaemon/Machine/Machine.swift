@@ -289,6 +289,11 @@ final class Machine: NodePort {
         check.Dropped = findings.counters?.dropped
         check.SendFailures = findings.counters?.failedSends
         check.Paths = findings.paths?.map { Docker.NetworkCheck.Path($0) }
+        check.Refused = findings.refusals.map {
+            Docker.NetworkCheck.Refusal(
+                Sender: $0.sender, Address: $0.address, Transport: $0.transport, Port: $0.port, Packets: $0.packets,
+                Time: (Clock.wallTime - $0.age).rfc3339)
+        }
         check.Repairs = findings.repairs.map {
             Docker.NetworkCheck.Repair(Difference: $0.difference, Time: $0.time.rfc3339, Count: $0.count)
         }

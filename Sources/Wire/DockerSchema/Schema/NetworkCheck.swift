@@ -18,6 +18,26 @@ extension Docker {
             }
         }
 
+        /// Packets that `x-egress` or `x-allow` has refused.
+        public struct Refusal: Codable, Hashable, Sendable {
+            /// The service or container, which is empty if unknown. Nil for the client of a published port.
+            public var Sender: String?
+            /// The sender's destination, or the client.
+            public var Address: String
+            public var Transport: String
+            public var Port: UInt16
+            public var Packets: UInt64
+            /// The time of the last packet.
+            public var Time: String
+
+            public init(
+                Sender: String?, Address: String, Transport: String, Port: UInt16, Packets: UInt64, Time: String
+            ) {
+                (self.Sender, self.Address, self.Transport) = (Sender, Address, Transport)
+                (self.Port, self.Packets, self.Time) = (Port, Packets, Time)
+            }
+        }
+
         /// The overlay's path from the checked node to another one.
         public struct Path: Codable, Hashable, Sendable {
             /// The values of ``State``. Later versions may have more.
@@ -70,6 +90,8 @@ extension Docker {
         public var Repairs: [Repair]?
         /// Sorted by host name; nil from releases up to 0.5.0.
         public var Paths: [Path]?
+        /// Nil from releases up to 0.6.0.
+        public var Refused: [Refusal]?
 
         public init(NodeID: String, Hostname: String, Differences: [String]) {
             self.NodeID = NodeID

@@ -1,0 +1,31 @@
+import ClusterModel
+import DockerSchema
+
+extension ServiceChanges {
+    /// Keeps `x-egress` and `x-allow` through the deployment of a client that drops these keys.
+    static func keepGuards(of current: ServiceSpec, in spec: inout ServiceSpec, from client: SpecClient, isWhole: Bool)
+        -> [String]
+    {
+        let isOlder =
+            if case .swarmctl(let version) = client { version < StoredFeature.trafficGuard.since } else { false }
+        guard isOlder || !isWhole else { return [] }
+        let former = current.task.container.labels.filter(ContainerSpec.isGuard)
+        if former.isEmpty { return [] }
+        var kept = former.filter { $0.key == EgressRule.label }
+        for port in spec.ports {
+            // The list also follows a published port to another target.
+            let twins = current.ports.filter {
+                $0.publishedPort != 0 && $0.publishedPort == port.publishedPort && $0.protocol == port.protocol
+            }
+            guard let list = ([port] + twins).compactMap({ former[AllowedClients.label(of: $0)] }).first else {
+                continue
+            }
+            kept[AllowedClients.label(of: port)] = list
+        }
+        kept = kept.filter { spec.task.container.labels[$0.key] == nil }
+        spec.task.container.labels.merge(kept) { $1 }
+        return kept.keys.sorted().map {
+            "service \(spec.name) keeps its \($0 == EgressRule.label ? "x-egress" : "x-allow"); the container label \($0)=any ends that"
+        }
+    }
+}

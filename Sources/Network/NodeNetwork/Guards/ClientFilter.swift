@@ -1,0 +1,59 @@
+import ClusterModel
+import Primitives
+
+/// The host's rules for published ports with ``AllowedClients``. Only the host sees the client's address: the relay for
+/// IPv6 and the way to another node both replace it.
+struct ClientFilter: Hashable, Sendable {
+    /// A port without a list has an entry only as an exception from the list of a port with its number.
+    var ports: [BoundPort: [AddressBlock]?] = [:]
+
+    init() {}
+
+    init(_ table: PortTable) {
+        let guarded = table.ports.filter { $0.clients != nil && !$0.isForeign }
+        let numbers = Set(guarded.map(\.port))
+        for port in table.ports where numbers.contains(port.port) {
+            for address in port.foreignAddresses { ports.updateValue(nil, forKey: port.hostPort.at(.ipv4(address))) }
+            if !port.binding.isWide { ports.updateValue(nil, forKey: port.hostPort) }
+        }
+        for port in guarded { ports.updateValue(port.clients, forKey: port.hostPort) }
+    }
+
+    var ruleset: String {
+        let lists = Set(ports.values.compactMap { $0?.matches("saddr") }).sorted { $0.lexicographicallyPrecedes($1) }
+        // A range of ports shares one rule.
+        var groups: [[String]: [String]] = [:]
+        for (port, clients) in ports {
+            let index = clients.flatMap { lists.firstIndex(of: $0.matches("saddr")) }
+            let verdict = index.map { "goto list\($0)" } ?? "accept"
+            // IPv4 is filtered before its DNAT, and IPv6 before the relay's socket.
+            var places: [(chain: String, match: String)] = []
+            if port.binding.covers(.allIPv4) { places.append(("prerouting", "fib daddr type local ")) }
+            if port.binding.covers(.allIPv6) { places.append(("input", "")) }
+            if !port.binding.isWide, let text = port.binding.text {
+                places = [
+                    port.binding.ipv4Address == nil
+                        ? ("input", "ip6 daddr \(text) ") : ("prerouting", "ip daddr \(text) ")
+                ]
+            }
+            for (chain, match) in places {
+                // Single addresses sort first.
+                let key = [port.binding.isWide ? "1" : "0", "\(chain) \(port.protocol.word) dport", match + verdict]
+                groups[key, default: []].append("\(port.number)")
+            }
+        }
+        var rules = ["prerouting meta nfproto ipv6 accept", "input meta nfproto ipv4 accept"]
+        for (key, numbers) in groups.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
+            rules.append("\(key[1]) \(Rulesets.set(numbers)) \(key[2])")
+        }
+        for (index, list) in lists.enumerated() {
+            rules += (["iifname \"lo\"", "ct direction reply"] + list).map { "list\(index) \($0) accept" }
+            rules.append("list\(index) \(RefusedTraffic.verdict)")
+        }
+        let hooks = [
+            ("prerouting", "{ type filter hook prerouting priority dstnat - 10; policy accept; }"),
+            ("input", "{ type filter hook input priority filter - 1; policy accept; }"),
+        ]
+        return RefusedTraffic.table(hooks + lists.indices.map { ("list\($0)", "") }, rules, recording: "saddr")
+    }
+}
