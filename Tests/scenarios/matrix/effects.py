@@ -39,6 +39,23 @@ def closed_to_others(service: "Service") -> None:
         expect(f"the loopback port of {node}", answer, service.version)
 
 
+def refusals(service: "Service", node: str) -> list[tuple[str | None, int]]:
+    check = service.cluster.get("/swarm/network/check", node)
+    return [(found.get("Sender"), found["Port"]) for found in check["Refused"]]
+
+
+def refuses_clients(service: "Service") -> None:
+    port = service.port("listed")["PublishedPort"]
+    for node in service.nodes_with_tasks():
+        expect(f"an answer from {node}", ask_udp(service.cluster.address(node), port) == service.version, False)
+        expect(f"a refusal of x-allow on {node}", (None, port) in refusals(service, node), True)
+
+
+def refuses_egress(service: "Service") -> None:
+    for node in service.nodes_with_tasks():
+        expect(f"a refusal of x-egress on {node}", (service.name, 9) in refusals(service, node), True)
+
+
 def on_node_network(service: "Service") -> None:
     for node in service.nodes_with_tasks():
         expect(f"the port of {node}", ask(service.cluster.address(node), service.target_port), service.version)

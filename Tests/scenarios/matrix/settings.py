@@ -15,7 +15,7 @@ FORBID_RENICE = json.dumps({
     "syscalls": [{"names": sorted(SYSTEM_CALLS - {"setpriority"}), "action": "SCMP_ACT_ALLOW"}]})
 ASK_SELF = "wget -qO- http://127.0.0.1:22@N@/"
 # Settings that a service in the network `host` or `none` cannot have.
-OVERLAY = "port udp-port chosen-port host-port loopback-port route vip dnsrr stable"
+OVERLAY = "port udp-port chosen-port host-port loopback-port port-clients route vip dnsrr stable"
 
 
 def deploy(**keys: object) -> JSON:
@@ -250,6 +250,13 @@ NETWORK = [
             check=effects.published("host"), modes=SERVICES, traits=Trait.ONE_PER_NODE, second={"24@N@": "27@N@"}),
     Setting("loopback-port", "PortConfig.host_address", port("loopback", published="25@N@", host_ip="127.0.0.1"),
             check=effects.closed_to_others, modes=SERVICES, second={"25@N@": "28@N@"}),
+    Setting("port-clients", "swarm.allow",
+            port("listed", published="29@N@", protocol="udp", **{"x-allow": "192.0.2.7"}), excludes="udp-port",
+            check=effects.refuses_clients, modes=SERVICES, second={"192.0.2.7": "192.0.2.8"}),
+    # The probe's port is closed in any case, so the check asks whether the rule has refused it.
+    Setting("egress", "swarm.egress", {"x-egress": "public"}, second={"public": "none"},
+            probe=("nc $(ip route | awk '/default/ {print $3}') 9 2>&1", ".*refused"), check=effects.refuses_egress,
+            modes=SERVICES, excludes="host-network no-network sidecar alias"),
     Setting("client-address", "swarm.ports.client-address", deploy(labels={"swarm.ports.client-address": "keep"}),
             modes=SERVICES, needs="port", traits=Trait.LOCAL_PORTS),
     Setting("route", "TaskSpec.http_ports swarm.http", {"x-http": {"host": "m@N@.test", "port": "22@N@"}},
