@@ -70,6 +70,11 @@ int clinux_mount_setattr(int fd, unsigned int flags, uint64_t set, uint64_t clea
     return (int)syscall(SYS_mount_setattr, fd, "", flags | AT_EMPTY_PATH, &attributes, sizeof attributes);
 }
 
+int clinux_mount_idmap(int fd, int user_namespace) {
+    struct mount_attr attributes = {.attr_set = MOUNT_ATTR_IDMAP, .userns_fd = (uint64_t)user_namespace};
+    return (int)syscall(SYS_mount_setattr, fd, "", AT_RECURSIVE | AT_EMPTY_PATH, &attributes, sizeof attributes);
+}
+
 uint64_t clinux_makedev(unsigned int major, unsigned int minor) { return makedev(major, minor); }
 unsigned int clinux_major(uint64_t device) { return major(device); }
 unsigned int clinux_minor(uint64_t device) { return minor(device); }

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/fsuid.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -134,6 +135,22 @@ int clinux_capget_permitted(uint64_t *permitted) {
     if (syscall(SYS_capget, &header, data) < 0) return -1;
     *permitted = (uint64_t)data[1].permitted << 32 | data[0].permitted;
     return 0;
+}
+
+int clinux_set_file_owner(uid_t id) {
+    uint64_t permitted;
+    if (clinux_capget_permitted(&permitted) < 0) return -1;
+    int dumpable = prctl(PR_GET_DUMPABLE);
+    setfsgid(id);
+    setfsuid(id);
+    // Both calls return the former id, whether they fail or not.
+    if ((gid_t)setfsgid(id) != id || (uid_t)setfsuid(id) != id) {
+        errno = EPERM;
+        return -1;
+    }
+    // The change has reset the whole process's flag, and dropped the thread's capabilities for files.
+    prctl(PR_SET_DUMPABLE, dumpable == 1, 0, 0, 0);
+    return clinux_capset(permitted, permitted, 0);
 }
 
 int clinux_setgroups(const gid_t *groups, size_t count) { return setgroups(count, groups); }

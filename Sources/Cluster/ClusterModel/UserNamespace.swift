@@ -1,4 +1,4 @@
-import Primitives
+public import Primitives
 
 /// How firmly a container asks for a user namespace, in which its root is not the node's.
 public enum UserNamespace: String, Hashable, Sendable, CaseIterable {
@@ -14,6 +14,14 @@ public enum UserNamespace: String, Hashable, Sendable, CaseIterable {
     /// A container label, so that all clients can read and state it.
     public static let label = "swarm.userns"
     public static let choices = "host, preferred, auto or required"
+
+    /// The error for a ``required`` namespace that cannot be given.
+    public static func refusal(of subject: String, _ obstacle: String) -> Failure {
+        Failure(
+            .invalidArgument,
+            "\(subject) requires a user namespace, and cannot have one: \(obstacle); change that, or set "
+                + "userns_mode (--userns) to host")
+    }
 
     /// The capabilities that have an effect in a user namespace, and Docker's other defaults.
     fileprivate static let capabilities: Set<String> = [

@@ -47,8 +47,11 @@ struct ArchiveUnpacking {
 
     mutating func unpack(_ archive: DecompressedBytes) throws {
         let tar = try LayerReader(archive)
-        while !isAtEnd, let entry = try tar.next() {
+        while !isAtEnd, var entry = try tar.next() {
             do {
+                if let owner = options.owner { (entry.owner, entry.group) = (owner.user, owner.group) }
+                // A client's own ids may be beyond the range, and are no reason to fail.
+                if let ids = view.ids { entry.translateIDs { (try? ids.outer($0)) ?? ids.root } }
                 try add(entry, from: tar)
             } catch let error as Errno { throw FileProblem(path: target + entry.path, error: error) }
         }
@@ -268,14 +271,9 @@ struct ArchiveUnpacking {
 
     // MARK: Attributes
 
-    private func owner(of entry: LayerEntry) -> (user: UInt32, group: UInt32) {
-        options.owner ?? (entry.owner, entry.group)
-    }
-
     /// Owner first: changing it clears set-user-id bits and file capabilities.
     private func setAttributes(_ entry: LayerEntry, of file: borrowing OwnedDescriptor) throws(Errno) {
-        let owner = owner(of: entry)
-        try checked(fchown(file.number, owner.user, owner.group))
+        try checked(fchown(file.number, entry.owner, entry.group))
         try checked(fchmod(file.number, entry.mode))
         for (name, value) in entry.xattrs {
             let text = String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
@@ -290,9 +288,8 @@ struct ArchiveUnpacking {
 
     /// For entries that cannot be opened: symlinks, FIFOs and devices.
     private func setOwnerAndTime(_ entry: LayerEntry, in folder: SharedDescriptor, _ name: [CChar]) throws(Errno) {
-        let owner = owner(of: entry)
         let number = folder.descriptor.number
-        try checked(fchownat(number, name, owner.user, owner.group, AT_SYMLINK_NOFOLLOW))
+        try checked(fchownat(number, name, entry.owner, entry.group, AT_SYMLINK_NOFOLLOW))
         try checked(utimensat(number, name, [entry.modified, entry.modified], AT_SYMLINK_NOFOLLOW))
     }
 }

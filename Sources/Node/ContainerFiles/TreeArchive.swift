@@ -65,7 +65,7 @@ struct TreeArchive: ArchiveMaking {
             if try view.find(path).status().st_mode & S_IFMT == S_IFDIR {
                 let folder = try view.root.open(path.text, O_RDONLY | O_DIRECTORY)
                 let name = path.base == "/" ? [] : Array(path.base.utf8)
-                first = TarHeader.blocks(of: try entry(name + slash, .directory, try folder.status(), of: folder))
+                first = header(of: try entry(name + slash, .directory, try folder.status(), of: folder))
                 let place = path.names.isEmpty ? slash : Array(path.text.utf8) + slash
                 let names = try folder.names()
                 levels = [
@@ -128,7 +128,7 @@ struct TreeArchive: ArchiveMaking {
             return
         }
         if status.st_mode & S_IFMT != S_IFDIR, let earlier = otherName(of: status, path) {
-            piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: path, .hardLink(target: earlier), status)))
+            piece.writeBytes(header(of: LayerEntry(path: path, .hardLink(target: earlier), status)))
             return
         }
         switch status.st_mode & S_IFMT {
@@ -136,16 +136,16 @@ struct TreeArchive: ArchiveMaking {
         case S_IFREG: try addFile(terminated, path, folder, to: &piece)
         case S_IFLNK:
             let target = try folder.descriptor.link(terminated)
-            piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: path, .symbolicLink(target: target), status)))
-        case S_IFIFO: piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: path, .fifo, status)))
+            piece.writeBytes(header(of: LayerEntry(path: path, .symbolicLink(target: target), status)))
+        case S_IFIFO: piece.writeBytes(header(of: LayerEntry(path: path, .fifo, status)))
         case S_IFCHR where form.isOfChanges && status.st_rdev == 0:
             let hidden = level.prefix + Array(".wh.".utf8) + name
-            piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: hidden, .file, status)))
+            piece.writeBytes(header(of: LayerEntry(path: hidden, .file, status)))
         case S_IFCHR, S_IFBLK:
             let device = LayerEntry.Kind.device(
                 status.st_mode & S_IFMT, major: clinux_major(UInt64(status.st_rdev)),
                 minor: clinux_minor(UInt64(status.st_rdev)))
-            piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: path, device, status)))
+            piece.writeBytes(header(of: LayerEntry(path: path, device, status)))
         default: break  // Sockets cannot be archived.
         }
     }
@@ -157,10 +157,10 @@ struct TreeArchive: ArchiveMaking {
         guard let folder = try open(name, in: level.folder, O_RDONLY | O_DIRECTORY) else { return }
         let status = try folder.descriptor.status()
         piece.writeBytes(
-            TarHeader.blocks(of: try entry(path + slash, .directory, status, of: folder.descriptor)))
+            header(of: try entry(path + slash, .directory, status, of: folder.descriptor)))
         if form.isOfChanges, try FileAttributes.isOpaque(folder.descriptor) {
             let mark = path + Array("/.wh..wh..opq".utf8)
-            piece.writeBytes(TarHeader.blocks(of: LayerEntry(path: mark, .file, status)))
+            piece.writeBytes(header(of: LayerEntry(path: mark, .file, status)))
         }
         let names = try folder.descriptor.names()
         let place = level.place + Array(path.dropFirst(level.prefix.count)) + slash
@@ -181,12 +181,12 @@ struct TreeArchive: ArchiveMaking {
             var bytes = ByteBuffer()
             try TreeArchive.read(Int(entry.size), of: file, to: &bytes)
             entry.size = Int64(bytes.readableBytes)
-            piece.writeBytes(TarHeader.blocks(of: entry))
+            piece.writeBytes(header(of: entry))
             piece.writeBuffer(&bytes)
             piece.writeRepeatingByte(0, count: TarEntry.padding(entry.size))
             return
         }
-        piece.writeBytes(TarHeader.blocks(of: entry))
+        piece.writeBytes(header(of: entry))
         content = Content(
             file: file, path: path, bytesLeft: entry.size, padding: TarEntry.padding(entry.size))
     }
@@ -206,6 +206,12 @@ struct TreeArchive: ArchiveMaking {
             if hasChanged.contains(error) { return nil }
             throw error
         }
+    }
+
+    private func header(of entry: LayerEntry) -> [UInt8] {
+        var entry = entry
+        if let ids = view.ids { entry.translateIDs(ids.inner) }
+        return TarHeader.blocks(of: entry)
     }
 
     private func entry(

@@ -1,5 +1,6 @@
 import ContainerRuntime
 import Glibc
+import LaunchProtocol
 import LinuxSystem
 import Primitives
 
@@ -15,11 +16,14 @@ final class TreeView: Sendable {
     private let containers: SharedDescriptor?
     /// The running container's mount points that the view leaves out.
     let detached: [String]
+    /// The range of a running container's user namespace. Its files show the node's ids to swarmd.
+    let ids: IDRange?
 
     private init(
         root: consuming AnchoredFolder, namespace: SharedDescriptor?, containers: SharedDescriptor? = nil,
-        detached: [String] = []
+        detached: [String] = [], ids: IDRange? = nil
     ) {
+        self.ids = ids
         self.detached = detached
         self.root = root
         self.namespace = namespace
@@ -34,6 +38,7 @@ final class TreeView: Sendable {
         try Namespaces.mount.unshare()
         // The umask is now private to this thread; files get exactly the requested mode.
         umask(0)
+        try ids?.ownNewFiles()
         if let containers {
             try Namespaces.mount.enter(containers.descriptor)
         } else if let namespace {
@@ -51,7 +56,7 @@ final class TreeView: Sendable {
     static func withMounts(_ tree: ContainerTree, for purpose: Purpose) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
-                if let process = tree.process { return try ofRunning(process) }
+                if let process = tree.process { return try ofRunning(process, try idRange(of: tree)) }
                 return try ofStopped(tree, purpose, withMounts: true)
             }
         }
@@ -61,7 +66,7 @@ final class TreeView: Sendable {
     static func withoutMounts(_ tree: ContainerTree) async throws -> TreeView {
         try await OwnThread.run("container files") {
             try attempt(tree) { () throws in
-                if let process = tree.process { return try rootAlone(process) }
+                if let process = tree.process { return try rootAlone(process, try idRange(of: tree)) }
                 return try ofStopped(tree, .reading, withMounts: false)
             }
         }
@@ -135,10 +140,10 @@ final class TreeView: Sendable {
     }
 
     /// A detached, non-recursive copy of a directory's mount.
-    private static func copy(of folder: borrowing OwnedDescriptor) throws(Errno) -> TreeView {
+    private static func copy(of folder: borrowing OwnedDescriptor, ids: IDRange? = nil) throws(Errno) -> TreeView {
         let mount = try DetachedMount(copyOf: folder, isRecursive: false)
         try mount.set(DetachedMount.Attributes.noDevices, isRecursive: false)
-        return TreeView(root: AnchoredFolder(try mount.descriptor.duplicate()), namespace: nil)
+        return TreeView(root: AnchoredFolder(try mount.descriptor.duplicate()), namespace: nil, ids: ids)
     }
 
     /// Enters the process's mount namespace and returns it.
@@ -151,13 +156,18 @@ final class TreeView: Sendable {
         return SharedDescriptor(mounts)
     }
 
-    private static func rootAlone(_ process: ProcessIdentity) throws(Errno) -> TreeView {
+    private static func idRange(of tree: ContainerTree) throws(Errno) -> IDRange? {
+        let path = tree.folder + "/" + LaunchConfiguration.idMapFile
+        return File.exists(path) ? IDRange(map: try File.readText(path)) : nil
+    }
+
+    private static func rootAlone(_ process: ProcessIdentity, _ ids: IDRange?) throws(Errno) -> TreeView {
         _ = try enter(process)
-        return try copy(of: File.open("/", File.pathOnly | O_DIRECTORY))
+        return try copy(of: File.open("/", File.pathOnly | O_DIRECTORY), ids: ids)
     }
 
     /// Works on a copy of the container's mount namespace, because the program may change its own meanwhile.
-    private static func ofRunning(_ process: ProcessIdentity) throws(Errno) -> TreeView {
+    private static func ofRunning(_ process: ProcessIdentity, _ ids: IDRange?) throws(Errno) -> TreeView {
         let kernel = try File.open("/proc", File.pathOnly | O_DIRECTORY)
         let containers = try enter(process)
         try Namespaces.mount.unshare()
@@ -171,7 +181,7 @@ final class TreeView: Sendable {
             // Ignore errors: the mount may have been detached with its parent.
             _ = umount2(path, Int32(MNT_DETACH) | unmountNoFollow)
         }
-        return try ofThisThread(kernel, containers: containers, detached: detached)
+        return try ofThisThread(kernel, containers: containers, detached: detached, ids: ids)
     }
 
     private static let unmountNoFollow: Int32 = 8
@@ -258,13 +268,14 @@ final class TreeView: Sendable {
     ///
     /// - Parameter kernel: an open /proc, which may no longer be mounted.
     private static func ofThisThread(
-        _ kernel: borrowing OwnedDescriptor, containers: SharedDescriptor? = nil, detached: [String] = []
+        _ kernel: borrowing OwnedDescriptor, containers: SharedDescriptor? = nil, detached: [String] = [],
+        ids: IDRange? = nil
     ) throws(Errno) -> TreeView {
         let root = try File.open("/", File.pathOnly | O_DIRECTORY)
         try MountTree.set(.noDevices, on: root, isRecursive: true)
         let namespace = try checked(openat(kernel.number, "thread-self/ns/mnt", O_RDONLY | O_CLOEXEC))
         return TreeView(
             root: AnchoredFolder(root), namespace: SharedDescriptor(OwnedDescriptor(adopting: namespace)),
-            containers: containers, detached: detached)
+            containers: containers, detached: detached, ids: ids)
     }
 }

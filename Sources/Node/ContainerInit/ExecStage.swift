@@ -9,12 +9,12 @@ import LinuxSystem
 enum ExecStage {
     static func run(
         _ program: ProgramLaunch, _ configuration: LaunchConfiguration, target: borrowing OwnedDescriptor,
-        channel: borrowing MessageSocket, streams: StreamDescriptors
+        channel: borrowing MessageSocket, streams: StreamDescriptors, users: ContainerUsers?
     ) -> Never {
         CurrentProcess.setName("swarm-exec")
         do throws(LaunchFailure) {
             try enter(configuration, target)
-            try during("descriptors") { () throws(Errno) in try streams.take(channel: channel) }
+            try during("descriptors") { () throws(Errno) in try streams.take(channel: channel, users: users) }
         } catch {
             try? channel.send(StageMessage.failed(error).versionedBytes)
             _exit(error.exitCode)
@@ -33,7 +33,7 @@ enum ExecStage {
                 try CurrentProcess.startSession()
             }
             try connect(program.streams, streams, channel)
-            failure = perform(program, configuration, streams)
+            failure = perform(program, configuration, streams, users?.range)
         } catch {
             failure = error
         }
@@ -75,7 +75,7 @@ enum ExecStage {
 
     /// Returns only on failure.
     private static func perform(
-        _ program: ProgramLaunch, _ configuration: LaunchConfiguration, _ streams: StreamDescriptors
+        _ program: ProgramLaunch, _ configuration: LaunchConfiguration, _ streams: StreamDescriptors, _ ids: IDRange?
     ) -> LaunchFailure {
         var process = configuration.process
         process.arguments = program.arguments
@@ -91,7 +91,7 @@ enum ExecStage {
         var hasTerminal = false
         if case .terminal = program.streams { hasTerminal = true }
         let start = ProgramStart(
-            process: process, pipes: streams.pipes, hasTerminal: hasTerminal,
+            process: process, pipes: streams.pipes, hasTerminal: hasTerminal, ids: ids,
             makesWorkingDirectory: program.workingDirectory == nil)
         do throws(LaunchFailure) {
             let environment = start.environment()

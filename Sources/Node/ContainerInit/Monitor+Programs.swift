@@ -75,7 +75,8 @@ extension Monitor {
             }
             let helper = try forkIntoGroup {
                 ExecStage.run(
-                    program, configuration, target: processDescriptor.descriptor, channel: far, streams: pipes.streams)
+                    program, configuration, target: processDescriptor.descriptor, channel: far, streams: pipes.streams,
+                    users: users)
             }
             withExtendedLifetime(pipes) {}
             programs[token] = Program(purpose, waiter: waiter, helper: helper, channel: near)

@@ -48,6 +48,7 @@ final class Monitor {
     var process: Int32 = 0
     var processDescriptor: SharedDescriptor?
     var stage: MessageSocket?
+    var users: ContainerUsers?
     /// The pidfd of the process whose network namespace the container has joined, and that namespace.
     var networkOwner: (process: SharedDescriptor, namespace: SharedDescriptor)?
     /// With a terminal, `output` is its master side.
@@ -130,14 +131,22 @@ final class Monitor {
 
     private func launch() throws(LaunchFailure) {
         try watchNetworkOwner()
+        if !configuration.notice.isEmpty {
+            log.append(Array(configuration.notice.utf8)[...], endsLine: true, .stderr, at: Clock.wallTime)
+        }
+        var created = newNamespaces
+        if !configuration.idRanges.isEmpty {
+            created.formIntersection([.mount, .process])
+            users = try ContainerUsers(configuration, creating: newNamespaces.subtracting(created))
+        }
         let pair = try during("socketpair") { () throws(Errno) in try MessageSocket.makePair() }
         let first = pair.first
         let second = pair.second
         let pipes = try during("pipe") { () throws(Errno) in try makePipes() }
         let group = try GroupEntry.open(configuration.cgroups.unified)
         let child = try during("clone3") { () throws(Errno) in
-            try ChildProcess.fork(newNamespaces, cgroup: group?.descriptor.number ?? -1) {
-                Stage.run(configuration, channel: second, streams: pipes.streams)
+            try ChildProcess.fork(created, cgroup: group?.descriptor.number ?? -1) {
+                Stage.run(configuration, channel: second, streams: pipes.streams, users: users)
             }
         }
         withExtendedLifetime((pipes, group)) {}
@@ -217,6 +226,7 @@ final class Monitor {
         case .ready:
             takeTerminal(message.descriptors)
             becomeCreated()
+            users?.dismissHelper()
         case .failed(let reason):
             failure = reason
             if case .starting(let waiters) = phase {

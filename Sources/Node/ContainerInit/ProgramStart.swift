@@ -9,6 +9,8 @@ struct ProgramStart {
     var pipes: [Int32]
     /// Whether all standard streams are one terminal.
     var hasTerminal: Bool
+    /// The range of the container's user namespace, if it has one.
+    var ids: IDRange?
     /// Create the working directory if it is missing, since an image may name one that it lacks. False if an exec
     /// requests the directory.
     var makesWorkingDirectory = true
@@ -17,28 +19,28 @@ struct ProgramStart {
     /// privilege comes before the one that drops it.
     func confine() throws(LaunchFailure) {
         let user = try UserDatabase.ofCurrentRoot().resolve(process.user, additionalGroups: process.groups)
+        let (owner, group) = (try ids.outer(user.user, of: "user"), try ids.outer(user.group, of: "group"))
         // A program may open /dev/stdout, a link to its pipe, only if it owns the pipe.
         // A failure here breaks only that, so it is ignored.
-        for descriptor in pipes { _ = fchown(descriptor, user.user, user.group) }
+        for descriptor in pipes { _ = fchown(descriptor, owner, group) }
         // Keep the terminal's group, which all terminals share: its members may write to it.
-        if hasTerminal { _ = fchown(0, user.user, .max) }
+        if hasTerminal { _ = fchown(0, owner, .max) }
         try applyLimits()
-        // If the kernel lacks keyrings or has run out of them (ENOSYS, EDQUOT, EPERM), the program runs without one.
-        try? CurrentProcess.joinNewKeyring()
         let capabilities = try during("capabilities") { () throws(Errno) in
             // "All" means all that the node has: a virtual machine or another runtime may have withheld some.
-            let capabilities = Capabilities(rawValue: process.capabilities)
-                .intersection(try CurrentProcess.permittedCapabilities())
-            try CurrentProcess.limitBoundingSet(to: capabilities)
-            return capabilities
+            Capabilities(rawValue: process.capabilities).intersection(try CurrentProcess.permittedCapabilities())
         }
-        // Without no_new_privs, installing the filter needs CAP_SYS_ADMIN, so it precedes the user change. With
-        // no_new_privs it comes last, so that it may also forbid the calls in between.
-        if !process.noNewPrivileges { try installFilter() }
+        try ids?.enter()
+        // If the kernel lacks keyrings or has run out of them (ENOSYS, EDQUOT, EPERM), the program runs without one.
+        try? CurrentProcess.joinNewKeyring()
+        try during("capabilities") { () throws(Errno) in try CurrentProcess.limitBoundingSet(to: capabilities) }
         // Try as root, then as the user: root can enter directories that the user cannot, and the reverse on NFS with
         // `root_squash`.
         let refusal = enterWorkingDirectory()
         if let refusal, refusal.errno != EACCES { throw refusal }
+        // Without no_new_privs, installing the filter needs CAP_SYS_ADMIN, so it precedes the user change. With
+        // no_new_privs it comes last, so that it may also forbid the calls in between.
+        if !process.noNewPrivileges { try installFilter() }
         try during("user", process.user) { () throws(Errno) in
             try CurrentProcess.become(
                 user: user.user, group: user.group, groups: user.groups, capabilities: capabilities)
@@ -76,7 +78,8 @@ struct ProgramStart {
             try during("chdir", path) { () throws(Errno) in
                 if chdir(path) == -1 {
                     guard makesWorkingDirectory, Errno.current == .noSuchFile else { throw Errno.current }
-                    try File.createFolders(path)
+                    // A link of /proc could lead out of the container.
+                    _ = try AnchoredFolder(path: "/").createFolders(path)
                     if chdir(path) == -1 { throw Errno.current }
                 }
                 // A directory outside the root has no absolute path, which would mean an escape (CVE-2024-21626).

@@ -9,15 +9,19 @@ struct Stage: ~Copyable {
     private let configuration: LaunchConfiguration
     private let channel: StageChannel
     private let streams: StreamDescriptors
+    private let users: ContainerUsers?
 
     static func run(
-        _ configuration: LaunchConfiguration, channel: borrowing MessageSocket, streams: StreamDescriptors
+        _ configuration: LaunchConfiguration, channel: borrowing MessageSocket, streams: StreamDescriptors,
+        users: ContainerUsers?
     ) -> Never {
         // A signal to process group 0 must not reach the supervisor: process groups span pid namespaces.
-        guard (try? CurrentProcess.startSession()) != nil, (try? streams.take(channel: channel)) != nil else {
+        guard (try? CurrentProcess.startSession()) != nil, (try? streams.take(channel: channel, users: users)) != nil
+        else {
             _exit(LaunchFailure.runtimeFailed)
         }
-        let stage = Stage(configuration: configuration, channel: StageChannel.ofThisProcess(), streams: streams)
+        let stage = Stage(
+            configuration: configuration, channel: StageChannel.ofThisProcess(), streams: streams, users: users)
         let failure = stage.perform()
         try? stage.channel.send(.failed(failure))
         _exit(failure.exitCode)
@@ -30,7 +34,8 @@ struct Stage: ~Copyable {
             try prepare(sharingMemoryWith: try joinNamespaces())
             // EOF means that the supervisor is gone, and the program must not run unsupervised.
             guard channel.receive() == .start else { _exit(LaunchFailure.runtimeFailed) }
-            let start = ProgramStart(process: configuration.process, pipes: streams.pipes, hasTerminal: hasTerminal)
+            let start = ProgramStart(
+                process: configuration.process, pipes: streams.pipes, hasTerminal: hasTerminal, ids: users?.range)
             let environment = start.environment()
             try start.confine()
             // The init process gets the same user, capabilities and seccomp filter as the program.
@@ -83,6 +88,8 @@ struct Stage: ~Copyable {
     private func join(
         _ namespace: Namespaces, _ name: String, _ source: ContainerNamespaces.Source
     ) throws(LaunchFailure) {
+        var source = source
+        if source == .own, let users { source = .ofProcess(users.helper) }
         guard case .ofProcess(let pid) = source else { return }
         try during("join the \(name) namespace of process", "\(pid)") { () throws(Errno) in
             try namespace.enter(try open(name, of: pid))
@@ -105,8 +112,15 @@ struct Stage: ~Copyable {
             try File.writeValue("/proc/self/oom_score_adj", "\(adjustment)")
         }
         try AppArmorChange.atExec(configuration.appArmorProfile)
-        let root = try StageMounts(configuration, sharedMemoryOwner: owner).build()
+        let root = try StageMounts(configuration, sharedMemoryOwner: owner, ids: users?.range).build()
         try identify()
+        // An unknown user fails the start, as it does without a user namespace.
+        let (process, ids) = (configuration.process, users?.range)
+        if ids != nil,
+            let user = try? UserDatabase.ofCurrentRoot().resolve(process.user, additionalGroups: process.groups)
+        {
+            for id in [user.user, user.group] + user.groups { _ = try ids.outer(id, of: "its user") }
+        }
         guard let terminal = root.terminal else {
             try during("use /dev/null") { () throws(Errno) in try root.nullDevice.become(streams.others) }
             return try during("report") { () throws(Errno) in try channel.send(.ready) }

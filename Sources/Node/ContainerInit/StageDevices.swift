@@ -23,15 +23,19 @@ enum StageDevices {
         ("/dev/core", "/proc/kcore"),
     ]
 
-    static func build(_ root: borrowing AnchoredFolder, _ devices: [LaunchDevice]) throws(LaunchFailure) {
+    static func build(_ root: borrowing AnchoredFolder, _ devices: [LaunchDevice], ids: IDRange?) throws(LaunchFailure)
+    {
         // A requested device replaces the default one. Privileged containers request all host devices.
         let wanted = Set(devices.map(\.path))
-        for (path, node) in usual where !wanted.contains(path) {
+        for (path, var node) in usual where !wanted.contains(path) {
+            if let ids { (node.user, node.group) = (ids.root, ids.root) }
             try during("mknod", path) { () throws(Errno) in try root.createDevice(path, node) }
         }
         // A directory and a device in it may both be requested: the first device for a path wins.
         var made: Set<[Substring]> = []
-        for device in devices where made.insert(device.path.split(separator: "/")).inserted {
+        for var device in devices where made.insert(device.path.split(separator: "/")).inserted {
+            device.user = try ids.outer(device.user, of: device.path)
+            device.group = try ids.outer(device.group, of: device.path)
             try during("mknod", device.path) { () throws(Errno) in try create(device, root) }
         }
         for (path, target) in links {

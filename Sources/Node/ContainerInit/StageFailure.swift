@@ -20,7 +20,7 @@ struct StageChannel: ~Copyable {
         self.socket = socket
     }
 
-    /// The channel at the descriptor where ``StreamDescriptors/take(channel:)`` has put it.
+    /// The channel at the descriptor where ``StreamDescriptors/take(channel:users:)`` has put it.
     static func ofThisProcess() -> StageChannel {
         StageChannel(MessageSocket(OwnedDescriptor(adopting: StreamDescriptors.channel)))
     }

@@ -10,8 +10,11 @@ struct StageMounts {
     let configuration: LaunchConfiguration
     /// The mount namespace whose /dev/shm this container shares.
     let sharedMemoryOwner: SharedDescriptor?
+    /// The range of the container's user namespace, if it has one.
+    let ids: IDRange?
 
-    init(_ configuration: LaunchConfiguration, sharedMemoryOwner: SharedDescriptor?) {
+    init(_ configuration: LaunchConfiguration, sharedMemoryOwner: SharedDescriptor?, ids: IDRange?) {
+        self.ids = ids
         self.configuration = configuration
         self.sharedMemoryOwner = sharedMemoryOwner
     }
@@ -35,9 +38,15 @@ struct StageMounts {
 
     func build() throws(LaunchFailure) -> Root {
         var binds = try prepareBinds()
+        for (mount, bind) in zip(configuration.mounts, binds) {
+            if let ids, let bind { try ids.apply(to: bind.mount, at: mount.target) }
+        }
         let sharedMemory = try prepareSharedMemory()
         let cgroups = try prepareCgroups()
         try during("make mounts private") { () throws(Errno) in try MountTree.makePrivate() }
+        try createLayerFolders()
+        // An overlay that the node's root mounts over idmapped directories is read-only.
+        try during("setfsuid") { () throws(Errno) -> Void in try ids?.ownNewFiles() }
         try prepareImages(&binds)
         let memoryFiles = try prepareMemoryFiles()
         let root = try mountRoot()
@@ -47,13 +56,13 @@ struct StageMounts {
             binds[index] = nil
         } else {
             try mountDevices(root, sharedMemory)
-            try StageDevices.build(root, configuration.devices)
+            try StageDevices.build(root, configuration.devices, ids: ids)
         }
         try attachCgroups(cgroups, kernel)
         let nullDevice = try during("open", "/dev/null") { () throws(Errno) in try NullDevice(in: root) }
         let terminal = try StageTerminal(
             for: configuration.streams, in: root, isConsole: configuration.deviceMount == nil)
-        let restrictions = StageRestrictions(configuration: configuration, nullDevice: nullDevice)
+        let restrictions = StageRestrictions(configuration: configuration, nullDevice: nullDevice, ids: ids)
         try restrictions.apply(to: kernel)
         try attachMounts(binds, root)
         try attachMemoryFiles(memoryFiles, root)
@@ -69,21 +78,53 @@ struct StageMounts {
 
     // MARK: Root
 
-    private func mountRoot() throws(LaunchFailure) -> AnchoredFolder {
-        let place = configuration.stateFolder + "/rootfs"
-        try during("create folder", place) { () throws(Errno) in try File.createFolders(place) }
-        switch configuration.rootfs {
-        case .overlay(let lower, let upper, let work):
-            try during("mount overlay", place) { () throws(Errno) in
+    private func imagePlace(_ index: Int) -> String { "\(configuration.stateFolder)/images/\(index)" }
+
+    /// Creates the directories of all overlays, which on disk belong to the node's root.
+    private func createLayerFolders() throws(LaunchFailure) {
+        try during("create folders in", configuration.stateFolder) { () throws(Errno) in
+            try File.createFolders(configuration.stateFolder + "/rootfs")
+            if case .overlay(_, let upper, let work) = configuration.rootfs {
                 try File.createFolders(upper)
                 try File.createFolders(work, mode: 0o700)
-                try MountTree.mountOverlay(
-                    lower: lower, upper: upper, work: work, at: place, isTransient: configuration.rootIsTransient)
             }
+            for (index, mount) in configuration.mounts.enumerated() {
+                guard case .image = mount.kind else { continue }
+                try File.createFolders(imagePlace(index), mode: 0o700)
+                for name in ["-upper", "-work"] where !mount.isReadOnly {
+                    try File.createFolders(imagePlace(index) + name)
+                }
+            }
+        }
+    }
+
+    /// - Parameter target: that of an image's mount; nil for the root.
+    private func mountOverlay(
+        _ lower: [String], _ writable: (upper: String, work: String)?, at place: String, isTransient: Bool,
+        for target: String?
+    ) throws(LaunchFailure) {
+        if let ids {
+            return try ids.mountOverlay(lower: lower, writable: writable, at: place, isTransient: isTransient)
+        }
+        try during(target == nil ? "mount overlay" : "mount the image for", target ?? place) { () throws(Errno) in
+            guard let writable else {
+                return try MountTree.mountOverlay(lower: lower, at: place, allowsExecution: true)
+            }
+            try MountTree.mountOverlay(
+                lower: lower, upper: writable.upper, work: writable.work, at: place, isTransient: isTransient)
+        }
+    }
+
+    private func mountRoot() throws(LaunchFailure) -> AnchoredFolder {
+        let place = configuration.stateFolder + "/rootfs"
+        switch configuration.rootfs {
+        case .overlay(let lower, let upper, let work):
+            try mountOverlay(lower, (upper, work), at: place, isTransient: configuration.rootIsTransient, for: nil)
         case .folder(let path):
             try during("mount", path) { () throws(Errno) in
                 let mount = try DetachedMount(
                     copyOf: try File.open(path, File.pathOnly | O_DIRECTORY), isRecursive: false)
+                if ids != nil { try mount.mapOwners(by: StreamDescriptors.users) }
                 try mount.attach(to: try File.open(place, File.pathOnly | O_DIRECTORY))
             }
         }
@@ -98,9 +139,13 @@ struct StageMounts {
         let closed: DetachedMount.Attributes = [.noSetUserID, .noDevices, .noExecution]
         try mount(
             "tmpfs", at: "/dev", [("source", "tmpfs"), ("mode", "755"), ("size", "65536k")], [.noSetUserID], root)
+        let terminals = try ids.outer(5, of: "/dev/pts")
         try mount(
             "devpts", at: "/dev/pts",
-            [("source", "devpts"), ("newinstance", nil), ("ptmxmode", "0666"), ("mode", "0620"), ("gid", "5")],
+            [
+                ("source", "devpts"), ("newinstance", nil), ("ptmxmode", "0666"), ("mode", "0620"),
+                ("gid", "\(terminals)"),
+            ],
             [.noSetUserID, .noExecution], root)
         if let sharedMemory {
             try during("mount", "/dev/shm") { () throws(Errno) in
@@ -244,18 +289,10 @@ struct StageMounts {
     private func prepareImages(_ binds: inout [PreparedBind?]) throws(LaunchFailure) {
         for (index, mount) in configuration.mounts.enumerated() {
             guard case .image(let layers, let path) = mount.kind else { continue }
-            let place = "\(configuration.stateFolder)/images/\(index)"
-            try during("mount the image for", mount.target) { () throws(Errno) in
-                try File.createFolders(place, mode: 0o700)
-                if mount.isReadOnly {
-                    try MountTree.mountOverlay(lower: layers, at: place, allowsExecution: true)
-                } else {
-                    // For a build command: its writes are discarded when it exits.
-                    for name in ["upper", "work"] { try File.createFolders("\(place)-\(name)") }
-                    try MountTree.mountOverlay(
-                        lower: layers, upper: place + "-upper", work: place + "-work", at: place, isTransient: true)
-                }
-            }
+            let place = imagePlace(index)
+            // The writes of a build command are discarded when it exits.
+            let writable = mount.isReadOnly ? nil : (upper: place + "-upper", work: place + "-work")
+            try mountOverlay(layers, writable, at: place, isTransient: true, for: mount.target)
             binds[index] = try part(
                 path, of: place, isReadOnly: mount.isReadOnly, named: "the image for \(mount.target)")
         }
@@ -275,8 +312,9 @@ struct StageMounts {
                     ("source", "tmpfs"), ("mode", String(mode == 0 ? 0o1777 : mode, radix: 8)),
                 ]
                 if sizeBytes > 0 { options.append(("size", "\(sizeBytes)")) }
-                if settings.user != 0 { options.append(("uid", "\(settings.user)")) }
-                if settings.group != 0 { options.append(("gid", "\(settings.group)")) }
+                for (key, id) in [("uid", settings.user), ("gid", settings.group)] where id != 0 {
+                    options.append((key, String(try ids.outer(id, of: mount.target))))
+                }
                 options += settings.options.map { ($0.key, $0.value) }
                 try during("mount", mount.target) { () throws(Errno) in
                     // Resolve only once: another container may change a volume that the path goes through.
@@ -354,6 +392,9 @@ struct StageMounts {
     private func prepareMemoryFiles() throws(LaunchFailure) -> [PreparedBind] {
         guard !configuration.files.isEmpty else { return [] }
         let place = configuration.stateFolder + "/files"
+        for file in configuration.files { _ = try ids.outer(max(file.user, file.group), of: file.target) }
+        // Linux maps the owners of a tmpfs only since 6.3.
+        let root = ids?.root ?? 0
         return try during("write secrets and configs") { () throws(Errno) in
             try File.createFolders(place, mode: 0o700)
             // Each file takes whole pages, whose size differs between kernels for ARM64.
@@ -368,7 +409,7 @@ struct StageMounts {
                 let path = "\(place)/\(number)"
                 let written = try File.open(path, O_WRONLY | O_CREAT | O_EXCL, mode: 0o600)
                 try written.write(all: file.contents)
-                try written.changeOwner(user: file.user, group: file.group)
+                try written.changeOwner(user: root + file.user, group: root + file.group)
                 if fchmod(written.number, file.mode & 0o7777) == -1 { throw Errno.current }
                 let copy = try DetachedMount(copyOf: try File.open(path, File.pathOnly), isRecursive: false)
                 try copy.set(DetachedMount.Attributes.readOnly, isRecursive: false)

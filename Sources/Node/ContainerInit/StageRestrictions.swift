@@ -6,12 +6,14 @@ import Primitives
 /// Sets the container's sysctls, and masks or write-protects paths that expose the host.
 final class StageRestrictions {
     private let configuration: LaunchConfiguration
+    private let ids: IDRange?
     /// The container's null device, opened before anything could be mounted over it. Used to mask files.
     private let nullDevice: NullDevice
     /// An empty tmpfs that masks directories. All of them share it, because a large machine has hundreds to mask.
     private var emptyFolder: SharedDescriptor?
 
-    init(configuration: LaunchConfiguration, nullDevice: NullDevice) {
+    init(configuration: LaunchConfiguration, nullDevice: NullDevice, ids: IDRange?) {
+        self.ids = ids
         self.configuration = configuration
         self.nullDevice = nullDevice
     }
@@ -66,6 +68,12 @@ final class StageRestrictions {
             guard let path = KernelParameter.path(of: parameter.key) else {
                 throw LaunchFailure(
                     stage: "sysctl", subject: parameter.key, errno: EINVAL, reason: "is no name of a kernel parameter")
+            }
+            if let ids {
+                try ids.set(parameter) { (value) throws(Errno) in
+                    try kernel.processes.open("sys/" + path, O_WRONLY).write(all: Array(value.utf8))
+                }
+                continue
             }
             try during("sysctl", parameter.key) { () throws(Errno) in
                 try kernel.processes.open("sys/" + path, O_WRONLY).write(all: Array(parameter.value.utf8))

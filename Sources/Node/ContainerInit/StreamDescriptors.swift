@@ -9,13 +9,15 @@ struct StreamDescriptors {
     var error: Int32?
 
     static let channel: Int32 = 3
+    static let users: Int32 = 4
     /// Higher than all reserved descriptor numbers.
     private static let firstFree: Int32 = 16
 
-    /// Moves the streams to 0 to 2 and the channel to 3, and closes all other descriptors.
-    func take(channel: borrowing MessageSocket) throws(Errno) {
-        let wanted = [
+    /// Moves the streams to 0 to 2, the channel to 3 and the user namespace to 4, and closes all other descriptors.
+    func take(channel: borrowing MessageSocket, users: ContainerUsers?) throws(Errno) {
+        let wanted: [(Int32?, Int32)] = [
             (input, Int32(0)), (output, 1), (error, 2), (channel.descriptor.number, StreamDescriptors.channel),
+            (users?.namespace.descriptor.number, StreamDescriptors.users),
         ]
         // Duplicate all sources first, so that dup2 cannot overwrite one that is still needed.
         var copies: [(from: Int32, to: Int32)] = []
@@ -26,7 +28,7 @@ struct StreamDescriptors {
             copies.append((copy, target))
         }
         for copy in copies where dup2(copy.from, copy.to) == -1 { throw Errno.current }
-        try CurrentProcess.closeDescriptors(from: UInt32(StreamDescriptors.channel) + 1)
+        try CurrentProcess.closeDescriptors(from: UInt32(users == nil ? Self.channel : Self.users) + 1)
         try CurrentProcess.closeDescriptorsOnExec(from: UInt32(StreamDescriptors.channel))
         CurrentProcess.resetSignals()
     }

@@ -48,12 +48,10 @@ package struct UserDatabase {
         text.split { $0 == "\n" || $0 == "\r\n" }.map { $0.split(separator: ":", omittingEmptySubsequences: false) }
     }
 
-    /// Reads both files below the current root; a missing or unreadable one counts as empty.
+    /// Reads both files below the current root.
     static func ofCurrentRoot() -> UserDatabase {
-        func text(_ path: String) -> String {
-            (try? File.readText(path, maximumBytes: SupervisorLimits.userDatabaseBytesMax)) ?? ""
-        }
-        return UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))
+        guard let root = try? AnchoredFolder(path: "/") else { return UserDatabase(passwd: "", group: "") }
+        return UserDatabase(below: root)
     }
 
     /// Reads both files of another tree. Anything but a readable regular file counts as empty.

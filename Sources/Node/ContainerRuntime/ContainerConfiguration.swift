@@ -59,6 +59,10 @@ public struct ContainerConfiguration: Hashable, Sendable {
     /// Closes standard input when the first client attached to it disconnects or closes its side (Docker's StdinOnce).
     public var endsInputWithClient = false
     public var namespaces = ContainerNamespaces()
+    /// Gives the container a user namespace, or that of the container whose namespaces it joins.
+    public var hasUserNamespace = false
+    /// A line with which the log begins; empty for none.
+    public var notice = ""
     /// /sys and /sys/fs/cgroup can be written to, as with `--privileged`.
     public var hasWritableSystem = false
     /// If false, no log is written.

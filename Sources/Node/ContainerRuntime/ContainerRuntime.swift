@@ -363,7 +363,9 @@ public final class ContainerRuntime: Sendable {
         try removeCgroups(of: paths)
         try attempt("remove records of container \(paths.id)") { () throws(Errno) in
             try File.removeTree(paths.runFolder)
-            for name in [StateRecord.fileName, ExitRecord.fileName] { try File.remove(paths.stateFolder + "/" + name) }
+            for name in [StateRecord.fileName, ExitRecord.fileName, LaunchConfiguration.idMapFile] {
+                try File.remove(paths.stateFolder + "/" + name)
+            }
         }
     }
 

@@ -45,6 +45,9 @@ extension LaunchConfiguration {
             streams = .pipes(container.endsInputWithClient ? .ofFirstClient : .open)
         }
         namespaces = container.namespaces
+        // The runtimes of tasks and of plain containers have run directories with the same parent.
+        if container.hasUserNamespace { idRanges = paths.runFolder + "/../../id-ranges" }
+        notice = container.notice
         hasWritableSystem = container.hasWritableSystem
         appArmorProfile = container.appArmorProfile
         log = LogConfiguration(

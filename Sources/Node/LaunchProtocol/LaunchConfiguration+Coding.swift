@@ -2,6 +2,7 @@ public import Primitives
 
 extension LaunchConfiguration: LaunchCodable {
     public var version: UInt16 {
+        if !idRanges.isEmpty || !notice.isEmpty { return 8 }
         if namespaces.disconnectsWithOwner { return 7 }
         if !appArmorProfile.isEmpty { return 6 }
         let isAsBefore =
@@ -35,6 +36,9 @@ extension LaunchConfiguration: LaunchCodable {
         writer.write(hasWritableSystem)
         if writer.version >= 3 { writer.write(rootIsTransient) }
         if writer.version >= 6 { writer.write(appArmorProfile) }
+        guard writer.version >= 8 else { return }
+        writer.write(idRanges)
+        writer.write(notice)
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -62,6 +66,9 @@ extension LaunchConfiguration: LaunchCodable {
         hasWritableSystem = try reader.readBool()
         if reader.version >= 3 { rootIsTransient = try reader.readBool() }
         if reader.version >= 6 { appArmorProfile = try reader.readText() }
+        guard reader.version >= 8 else { return }
+        idRanges = try reader.readText()
+        notice = try reader.readText()
     }
 }
 

@@ -33,6 +33,13 @@ public struct LaunchConfiguration: Hashable, Sendable {
     public var hasWritableSystem = false
     /// The loaded AppArmor profile of all the container's programs; empty for none.
     public var appArmorProfile = ""
+    /// The file in which the node's supervisors lock their ranges of ids; empty for no user namespace.
+    public var idRanges = ""
+    /// A line with which the container's log begins; empty for none.
+    public var notice = ""
+
+    /// A file in ``stateFolder`` with the uid_map of the container's user namespace, if it has one.
+    public static let idMapFile = "id-map"
 
     public init(
         id: String, stateFolder: String, runFolder: String, rootfs: RootFilesystem, process: ProcessConfiguration

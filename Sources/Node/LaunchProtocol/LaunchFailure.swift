@@ -29,6 +29,13 @@ public struct LaunchFailure: Error, Hashable, Sendable, CustomStringConvertible,
 
     public var isOfUnknownRequest: Bool { stage == LaunchFailure.request && errno == 22 }
 
+    /// The `stage` of a failure that the container would not have without a user namespace.
+    public static let userNamespace = "user namespace"
+
+    public init(userNamespace reason: String) {
+        self.init(stage: LaunchFailure.userNamespace, errno: 0, reason: reason)
+    }
+
     /// `exec /nope: no such file or directory`.
     public var description: String { stage + (subject.isEmpty ? "" : " " + subject) + ": " + reason }
 

@@ -25,6 +25,7 @@ extension EngineAPI {
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         try refuseGuesses(inRoutesOf: spec, tables)
+        warnings += try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
         ServiceUpdates.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)
@@ -78,6 +79,9 @@ extension EngineAPI {
         spec = protection.spec
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        warnings += ServiceChanges.keepUserNamespace(
+            of: current.spec, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole)
+        warnings += try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
         if body.value.EndpointSpec?.Mode?.isEmpty ?? true {
             spec.endpointMode = current.spec.endpointMode
             if current.spec.hasStableNames { spec.hasStableNames = true }

@@ -43,6 +43,8 @@ int clinux_prctl(int operation, unsigned long a, unsigned long b, unsigned long 
 int clinux_capset(uint64_t effective, uint64_t permitted, uint64_t inheritable);
 /// The calling thread's permitted set.
 int clinux_capget_permitted(uint64_t *permitted);
+/// Sets the calling thread's fsuid and fsgid, and keeps its capabilities.
+int clinux_set_file_owner(uid_t id);
 int clinux_setgroups(const gid_t *groups, size_t count);
 int clinux_setresgid(gid_t gid);
 int clinux_setresuid(uid_t uid);
@@ -169,6 +171,8 @@ int clinux_fsopen(const char *type);
 int clinux_fsconfig(int fd, unsigned int command, const char *key, const char *value);
 int clinux_fsmount(int fd, unsigned int attributes);
 int clinux_mount_setattr(int fd, unsigned int flags, uint64_t set, uint64_t clear, uint64_t propagation);
+/// Makes a detached mount and its submounts idmapped.
+int clinux_mount_idmap(int fd, int user_namespace);
 uint64_t clinux_makedev(unsigned int major, unsigned int minor);
 unsigned int clinux_major(uint64_t device);
 unsigned int clinux_minor(uint64_t device);

@@ -84,6 +84,11 @@ public struct DetachedMount: ~Copyable {
         try checked(clinux_mount_setattr(descriptor.number, flags, 0, 0, propagation.rawValue))
     }
 
+    /// Shows the owners on disk as the same ids of a user namespace; `EINVAL` if a file system cannot do that.
+    public func mapOwners(by userNamespace: Int32) throws(Errno) {
+        try checked(clinux_mount_idmap(descriptor.number, userNamespace))
+    }
+
     /// Attaches the mount on top of `place`.
     public func attach(to place: borrowing OwnedDescriptor) throws(Errno) {
         try checked(clinux_move_mount(descriptor.number, place.number, 0))

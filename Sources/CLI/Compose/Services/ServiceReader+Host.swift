@@ -75,6 +75,12 @@ extension ServiceReader {
         }
     }
 
+    /// Called after `labels` is read, over which the key wins.
+    mutating func readUserNamespace() {
+        let text = service.written("userns_mode")?.element.text ?? spec.task.container.labels[UserNamespace.label]
+        if let mode = UserNamespace(rawValue: text ?? "") { spec.task.container.userNamespace = mode }
+    }
+
     /// - Returns: false if the key is not a namespace setting.
     private mutating func readNamespace(_ field: Field) throws(ComposeError) -> Bool {
         guard Self.namespaceKeys.contains(field.key) else { return false }
@@ -90,14 +96,15 @@ extension ServiceReader {
             spec.task.container.host.sharesHostname = true
         case ("network_mode", _) where PredefinedNetwork(rawValue: mode) != nil: try readNetworkMode(field)
         // These values describe the default behavior.
-        case ("pid", "private"), ("ipc", "private"), ("ipc", "shareable"), ("userns_mode", "host"),
+        case ("pid", "private"), ("ipc", "private"), ("ipc", "shareable"),
             ("cgroup", "private"), ("runtime", "runc"), ("isolation", "default"):
             break
         case ("runtime", _), ("isolation", _):
             stack.diagnostics.unsupported(field)
             if !Self.plainRuntimes.contains(mode) { dropProtection("\(field.path) \(mode) is not supported", field) }
         case ("cgroup", "host"): stack.diagnostics.unsupported(field, advice: ": each container has one of its own")
-        case ("userns_mode", _): stack.diagnostics.unsupported(field, advice: ": containers are in their node's")
+        case ("userns_mode", _) where UserNamespace(rawValue: mode) != nil: break
+        case ("userns_mode", _): stack.diagnostics.unsupported(field, advice: ": use \(UserNamespace.choices)")
         case ("network_mode", _) where service.sidecarMode != nil:
             uses = [NetworkUse(network: PredefinedNetwork.loopback.rawValue, aliases: [])]
         case ("pid", _) where mode.isOfAnother, ("ipc", _) where mode.isOfAnother:

@@ -48,6 +48,7 @@ struct ServiceReader {
         settleGPUs()
         readDomainName()
         try mountSocket()
+        readUserNamespace()
         if service["deploy"]?["restart_policy"] == nil, let restart { spec.task.restart = restart }
         if let schedule = service["x-schedule"], !schedule.element.isNull { try readSchedule(schedule) }
         try settleJob()

@@ -12,7 +12,7 @@ extension StackWriter {
         var members = Self.program(container)
         members.append(("ports", .list(spec.ports.map(Self.port))))
         members += mounts(container.mounts, created: spec.createdBindTargets)
-        var derived = [OwnHostLines.domainLabel]
+        var derived = [OwnHostLines.domainLabel, UserNamespace.label]
         if let owner = spec.task.networkOwner {
             let name = String(owner.trimmingPrefix("\(stack)_"))
             members.append(("network_mode", .value("service:" + name)))
@@ -107,6 +107,7 @@ extension StackWriter {
         for row in ContainerSettings.lists { members.append((row.key, .texts(container[keyPath: row.model]))) }
         let domain: String = container.labels[OwnHostLines.domainLabel] ?? ""
         members.append(("domainname", .value(domain, unless: "")))
+        members.append(("userns_mode", .value(container.userNamespace.rawValue, unless: "host")))
         let hosts = container.hosts.flatMap { line in
             let words = line.split(whereSeparator: \.isWhitespace)
             return words.dropFirst().map { "\($0):\(words[0])" }

@@ -11,8 +11,8 @@ struct HostOptions: ParsableArguments {
     @Option(help: "IPC namespace: host, private or none", completion: .list(["host", "private", "none"])) var ipc:
         String?
     @Option(help: "UTS namespace: host, or '' for their own") var uts: String?
-    /// The managers reject these hidden options with a specific error, unless the value matches the actual behavior.
-    @Option(help: .hidden) var userns: String?
+    @Option(help: "User namespace: auto for one of their own, preferred, required, or host") var userns: String?
+    /// The managers reject this hidden option with a specific error, unless the value matches the actual behavior.
     @Option(help: .hidden) var cgroupns: String?
     @Option(help: "Parent cgroup of the containers on each node, such as /batch or batch.slice") var cgroupParent:
         String?

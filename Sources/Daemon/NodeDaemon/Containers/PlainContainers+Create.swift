@@ -120,6 +120,13 @@ extension PlainContainers {
         await maker.volumes.unmount(for: container.id)
         try maker.runtime.check(configuration)
         var warnings = emptyBinds
+        let users = task.spec.container.userNamespace
+        if let obstacle = task.spec.container.userNamespaceObstacle(
+            isInHostNetwork: configuration.namespaces.network == .host)
+        {
+            if users == .required { throw UserNamespace.refusal(of: "the container", obstacle) }
+            if users == .auto { warnings.append("The container runs without a user namespace: \(obstacle).") }
+        }
         warnings += try await maker.runtime.missing(configuration.limits).map {
             "Your kernel does not support \($0). Limitation discarded."
         }

@@ -89,12 +89,37 @@ public struct ContainerHost: Sendable {
     ) async throws -> Made {
         let hasEmptyStorage = configuration.hasEmptyStorage
         do {
-            let container = try await runtime.create(configuration, keepsContent: keepsContent)
+            let container = try await create(configuration, for: task, keepsContent: keepsContent)
             return Made(container, task, hasEmptyStorage: hasEmptyStorage)
         } catch {
             await volumes.withdraw(configuration.id)
             throw error
         }
+    }
+
+    /// Creates the container in a user namespace if it asks for one. Unless that is required, it steps back.
+    private func create(
+        _ wanted: ContainerConfiguration, for task: ClusterTask, keepsContent: Bool
+    ) async throws -> Container {
+        let mode = task.spec.container.userNamespace
+        var configuration = wanted
+        if mode == .host { return try await runtime.create(configuration, keepsContent: keepsContent) }
+        let obstacle: String
+        if let known = task.spec.container.userNamespaceObstacle(isInHostNetwork: wanted.namespaces.network == .host) {
+            obstacle = known
+        } else {
+            do {
+                configuration.hasUserNamespace = true
+                return try await runtime.create(configuration, keepsContent: keepsContent)
+            } catch let failure as LaunchFailure where failure.stage == LaunchFailure.userNamespace {
+                obstacle = failure.reason
+            }
+        }
+        if mode == .required { throw UserNamespace.refusal(of: "the container", obstacle) }
+        log.warning("container \(task.name) runs without a user namespace: \(obstacle)")
+        configuration.hasUserNamespace = false
+        configuration.notice = "swarmd: this container runs without a user namespace: \(obstacle)"
+        return try await runtime.create(configuration, keepsContent: keepsContent)
     }
 
     /// The name under which a supervisor keeps the sockets of its container's resolver.

@@ -21,7 +21,7 @@ struct IsolationOptions: ParsableArguments {
         completion: .list(["private", "shareable", "host", "none"])) var ipc: String?
     @Option(help: "PID namespace: host or container:NAME (default: its own)") var pid: String?
     @Option(help: "UTS namespace: host (default: its own)") var uts: String?
-    @Option(help: "User namespace: only host is supported") var userns: String?
+    @Option(help: "User namespace: auto for one of its own, preferred, required, or host") var userns: String?
     @Option(help: "Cgroup namespace: only private is supported") var cgroupns: String?
     @Option(help: "Parent cgroup of the container, such as /batch or batch.slice") var cgroupParent: String?
     @Option(help: .hidden) var runtime: String?
@@ -54,7 +54,7 @@ struct IsolationOptions: ParsableArguments {
         host.IpcMode = ipc
         host.PidMode = try namespace("pid", pid, ["host"], ofContainers: true)
         host.UTSMode = try namespace("uts", uts, ["host"])
-        host.UsernsMode = try namespace("userns", userns, ["host"])
+        host.UsernsMode = try namespace("userns", userns, ["host", "auto", "preferred", "required"])
         host.CgroupnsMode = try namespace("cgroupns", cgroupns, ["host", "private"])
         host.CgroupParent = cgroupParent
         host.Runtime = runtime

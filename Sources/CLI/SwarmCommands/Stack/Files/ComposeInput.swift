@@ -99,6 +99,23 @@ struct ComposeInput {
         {
             (plan, clearText) = try await load(translatesGuards: false)
         }
+        // An older manager would store the label and ignore it.
+        let mapped = plan.services.indices.filter { plan.services[$0].spec.task.container.userNamespace != .host }
+        if !mapped.isEmpty, try await engine.hasNode(before: StoredFeature.userNamespace.since) {
+            let reason = "version \(StoredFeature.userNamespace.since) is not on every node (`swarmctl node ls`)"
+            for index in mapped {
+                let (key, mode) = (plan.services[index].key, plan.services[index].spec.task.container.userNamespace)
+                if mode == .required {
+                    throw CommandFailure(UserNamespace.refusal(of: "service \(key)", reason).message)
+                }
+                plan.services[index].spec.task.container.userNamespace = .host
+                plan.warnings.append(
+                    ComposeWarning(
+                        "service \(key) runs without a user namespace: \(reason)",
+                        at: Place(file: files.first?.name ?? ""),
+                        cause: mode == .auto ? .setting : .hint))
+            }
+        }
         plan.warnings = plan.warnings.map { clearText.masked($0) }
         // A value that the compose files spell out, such as a service's name, is no secret.
         let texts = files.map { String(decoding: $0.bytes, as: UTF8.self) } + [plan.name]

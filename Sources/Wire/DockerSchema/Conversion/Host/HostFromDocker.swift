@@ -170,8 +170,8 @@ extension Docker.HostConfig {
         if let mode = CgroupnsMode, !["", "private"].contains(mode) {
             try refuse("CgroupnsMode", mode, "each container has a private cgroup namespace")
         }
-        if let mode = UsernsMode, !["", "host"].contains(mode) {
-            try refuse("UsernsMode", mode, "containers are in the node's user namespace, which is \"host\"")
+        if let mode = UsernsMode?.nonEmpty, UserNamespace(rawValue: mode) == nil {
+            try refuse("UsernsMode", mode, "use \(UserNamespace.choices)")
         }
         if let options = StorageOpt?.nonEmpty {
             try refuse(

@@ -45,6 +45,7 @@ extension ClusterModel.ContainerSpec {
             do throws(Failure) {
                 host = try HostSettings(config, isPlain: false)
             } catch { throw Failure(error.code, "\(field).HostConfig: \(error.message)") }
+            if let mode = UserNamespace(rawValue: config.UsernsMode ?? "") { userNamespace = mode }
         }
         try checkHostname(field: field)
         if let mode = docker.Privileges?.AppArmor?.Mode?.nonEmpty, !["default", "disabled"].contains(mode) {

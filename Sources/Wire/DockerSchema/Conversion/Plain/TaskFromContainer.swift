@@ -27,6 +27,8 @@ extension ClusterModel.TaskSpec {
         let security = try Docker.SecurityOptions(host.SecurityOpt ?? [])
         self.init(container: try ContainerSpec(spec, field: "Container", resolving: .none))
         container.host = try HostSettings(host, isPlain: true)
+        // The label may be the image's, so it does not count.
+        container.userNamespace = UserNamespace(rawValue: host.UsernsMode ?? "") ?? .host
         container.host.systemCalls = security.systemCalls
         container.host.appArmorProfile = security.appArmorProfile
         container.noNewPrivileges = security.noNewPrivileges
