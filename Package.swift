@@ -241,7 +241,7 @@ let drivers: [Target] = [
         "ContainerFiles",
         [
             "Primitives", "CLinux", "LinuxSystem", "ContainerInit", "ContainerRuntime", "CArchive", "Dockerfile",
-            "Archives", "ImageStore", nioCore,
+            "Archives", "ImageStore", "LaunchProtocol", nioCore,
         ]),
     tests("ContainerFiles", ["Primitives", "CLinux", "LinuxSystem", "Dockerfile", "ImageStore", nioCore]),
     module(

@@ -155,7 +155,7 @@ import Testing
     @Test(arguments: [
         ("network_mode: mine", "network_mode", "use networks"), ("pid: container:a", "pid", "may be on another node"),
         ("ipc: service:db", "ipc", "may be on another node"), ("cgroup: host", "cgroup", "one of its own"),
-        ("userns_mode: remap", "userns_mode", "in their node's"),
+        ("userns_mode: remap", "userns_mode", "use host, preferred, auto or required"),
         ("pre_start: [{command: ./migrate}]", "pre_start", "write x-pre-deploy"),
         ("volumes_from: [db]", "volumes_from", "declare the volumes under volumes"),
     ])
@@ -165,6 +165,20 @@ import Testing
         let found = plan.warnings.map(\.description)
         #expect(found.count == 1 && found[0].contains(part), "\(found)")
         #expect(found.first?.hasPrefix("compose.yml:4: services.web.\(key) is not supported and ignored: ") == true)
+    }
+
+    @Test(arguments: [
+        ("cap_add: [net_admin, CAP_SYS_PTRACE]", ""), ("volumes: ['/srv/dev:/data']", ""),
+        ("labels: {swarm.userns: host}", ""),
+        ("privileged: true", "it is privileged"), ("ipc: host", "its pid, ipc or uts is host"),
+        ("cap_add: [IPC_LOCK]", "it adds the capability IPC_LOCK"), ("cap_add: [ALL]", "it adds the capability ALL"),
+        ("use_api_socket: true", "it mounts the API socket"), ("volumes: ['/:/host']", "it mounts / of its node"),
+        ("volumes: ['/mnt:/media:rslave']", "mounts propagate to its /media"),
+    ])
+    func aSpecShowsWhyAUserNamespaceDoesNotFit(line: String, obstacle: String) throws {
+        let task = try load("services: {web: {image: x, userns_mode: auto, \(line)}}").services[0].spec.task
+        #expect(task.container.userNamespace == .auto)
+        #expect((task.userNamespaceObstacle ?? "") == obstacle)
     }
 
     @Test func anOwnerGetsWhatItsSidecarsAskFor() throws {

@@ -152,6 +152,12 @@ import Testing
             #expect(configuration.version == 6)
             try survives(configuration)
         }
+        var (mapped, noted) = (profiled, profiled)
+        (mapped.idRanges, noted.notice) = ("/run/ranges", "a line")
+        for configuration in [mapped, noted] {
+            #expect(configuration.version == 8)
+            try survives(configuration)
+        }
         var owned = CodingTests.configuration
         owned.devices.append(
             LaunchDevice(path: "/dev/dri/card0", isBlock: false, major: 226, minor: 0, mode: 0o660, group: 44))

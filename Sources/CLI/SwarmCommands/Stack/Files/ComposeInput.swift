@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import Primitives
 import StackClient
 import SwarmClient
 
