@@ -105,6 +105,12 @@ def measure(sides, folder):
         by_all = clients(swarms, docker)
         by_docker = {name: (daemon, client) for name, (daemon, client) in by_all.items() if client == "docker"}
         figures = {"run --rm": ask(by_all, "run", "--rm", IMAGE, "/bin/true")}
+        # A release starts its container without a user namespace.
+        figures["run --rm --userns"] = in_turns({
+            side.label("swarmctl"): command(
+                daemon, f"{side.programs}/swarmctl", "run", "--rm", "--userns", "host" if side.release else "required",
+                IMAGE, "/bin/true")
+            for side, daemon in swarms.items()})
         for daemon, _ in by_docker.values():
             daemon.must("docker", "run", "--detach", "--name", "resting", IMAGE, "sleep", "1000000")
         figures["exec"] = ask(by_all, "exec", "resting", "/bin/true")

@@ -43,6 +43,7 @@ extension ContainerSpec {
         let host = host
         if host.isPrivileged { return "it is privileged" }
         if (startHooks + stopHooks).contains(where: \.isPrivileged) { return "it has a privileged hook" }
+        if !host.devicePermissions.isEmpty { return "it creates devices, by device_cgroup_rules" }
         if isInHostNetwork { return "it is in the network host" }
         if host.sharesProcesses || host.sharesHostname || host.interProcess == .host {
             return "its pid, ipc or uts is host"

@@ -131,9 +131,6 @@ final class Monitor {
 
     private func launch() throws(LaunchFailure) {
         try watchNetworkOwner()
-        if !configuration.notice.isEmpty {
-            log.append(Array(configuration.notice.utf8)[...], endsLine: true, .stderr, at: Clock.wallTime)
-        }
         var created = newNamespaces
         if !configuration.idRanges.isEmpty {
             created.formIntersection([.mount, .process])

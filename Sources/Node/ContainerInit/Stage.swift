@@ -34,6 +34,8 @@ struct Stage: ~Copyable {
             try prepare(sharingMemoryWith: try joinNamespaces())
             // EOF means that the supervisor is gone, and the program must not run unsupervised.
             guard channel.receive() == .start else { _exit(LaunchFailure.runtimeFailed) }
+            let notice = configuration.notice
+            if !notice.isEmpty { _ = write(STDERR_FILENO, notice + "\n", notice.utf8.count + 1) }
             let start = ProgramStart(
                 process: configuration.process, pipes: streams.pipes, hasTerminal: hasTerminal, ids: users?.range)
             let environment = start.environment()

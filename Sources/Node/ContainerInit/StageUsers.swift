@@ -21,7 +21,8 @@ extension IDRange {
     func mountOverlay(
         lower: [String], writable: (upper: String, work: String)?, at place: String, isTransient: Bool
     ) throws(LaunchFailure) {
-        try mapping("the node cannot map the owners of an image, which needs Linux 5.19") { () throws(Errno) in
+        try mapping("the node cannot map the owners of an image, which needs Linux 5.19 and ext4, XFS or Btrfs") {
+            () throws(Errno) in
             // Before Linux 6.15, layers must be attached. The overlay covers them afterwards.
             let shelf = try DetachedMount(fileSystem: "tmpfs", options: [("mode", "755")])
             try shelf.attach(to: try File.open(place, File.pathOnly | O_DIRECTORY))

@@ -69,6 +69,17 @@ reads_twice() { [ "$(layered_log | grep -c "of the upper layer")" = 2 ]; }
 comes_true "the container still reads them" 30 reads_twice
 same "another one is made of them" "of the upper layer" "$(swarmctl run --rm $box cat /etc/upper 2>&1)"
 
+phase "a user namespace"
+mkdir /var/lib/swarm/bound
+swarmctl run --detach --name mapped --userns required --sysctl kernel.msgmax=4321 -v /var/lib/swarm/bound:/bound \
+    --mount type=image,src=box:1,dst=/image $box sleep 1000
+swarmctl cp /run/config mapped:/bound/copied
+same "a container has one, and its files have their owners" "1048576 4321 0 0 0" "$(swarmctl exec mapped sh -ec '
+    echo more >>/etc/upper; touch /bound/own; chown 7 /bound/own; read -r _ _ count </proc/1/uid_map
+    echo $count $(cat /proc/sys/kernel/msgmax; stat -c %u /etc/upper /image/bin /bound/copied)' 2>&1)"
+same "the node sees the same owners" "0 7" "$(stat -c %u /var/lib/swarm/bound/* | xargs)"
+same "that container is removed" "" "$(request DELETE "/containers/mapped?force=1")"
+
 phase "their removal"
 same "the container is removed" "" "$(request DELETE "/containers/layered?force=1")"
 contains "the image is removed" "$(request DELETE "/images/$box")" '"Deleted"'

@@ -96,6 +96,8 @@ CONFINEMENT = [
             probe=("status NoNewPrivs", "1")),
     Setting("privileged", "HostSettings.is_privileged", {"privileged": True}, probe=("ls /dev/kmsg", "/dev/kmsg"),
             excludes="cap-drop seccomp-profile hidden-paths"),
+    Setting("userns", "swarm.userns", {"userns_mode": "auto"}, probe=("xargs </proc/self/uid_map", r"0 \d+ 1048576"),
+            excludes="privileged start-hook stop-hook device-rule pid-host uts-host host-network sidecar"),
     Setting("unconfined", "SystemCalls.all", {"security_opt": ["seccomp=unconfined"]}, probe=("status Seccomp", "0"),
             group="seccomp"),
     # Tests/machines/apparmor has the profiles' effects.
