@@ -38,6 +38,11 @@ deploy() { # deploy GENERATION
 }
 
 phase "a node"
+# This kernel has idmapped mounts for ext4, and not for tmpfs.
+truncate -s 4G /tmp/disk
+modprobe -a loop ext4
+mke2fs -F -I 256 -i 262144 /tmp/disk >/dev/null
+mount -t ext4 -o loop /tmp/disk /var/lib || not_ok "the node has a disk" "see the console"
 touch /run/swarmd.log
 tail -f /run/swarmd.log >/dev/ttyS1 &
 if ! start_swarmd || ! phase init || ! swarmctl init --advertise-addr 10.0.2.15 >/dev/null ||

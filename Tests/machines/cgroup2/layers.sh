@@ -35,7 +35,7 @@ stop_swarmd() { # stop_swarmd SIGNAL
 }
 # The layers' mounts, one a line: DEVICE FILE-SYSTEM.
 layer_mounts() { grep " $images/layer-images/mounts/" /proc/mounts | sed 's/[0-9]* .* erofs ro,.*/ erofs/' | sort; }
-loop_devices() { cat /sys/block/loop*/loop/backing_file 2>/dev/null | sort; }
+loop_devices() { cat /sys/block/loop*/loop/backing_file 2>/dev/null | grep -vx /tmp/disk | sort; }
 layer_files() { find $images/layer-images -maxdepth 1 -type f | sort; }
 both_mounted="/dev/loop erofs
 /dev/loop erofs"
@@ -78,6 +78,8 @@ same "a container has one, and its files have their owners" "1048576 4321 0 0 0"
     echo more >>/etc/upper; touch /bound/own; chown 7 /bound/own; read -r _ _ count </proc/1/uid_map
     echo $count $(cat /proc/sys/kernel/msgmax; stat -c %u /etc/upper /image/bin /bound/copied)' 2>&1)"
 same "the node sees the same owners" "0 7" "$(stat -c %u /var/lib/swarm/bound/* | xargs)"
+contains "a bind on tmpfs runs without one" "$(swarmctl run --rm --userns auto -v /run/upper:/far $box true 2>&1)" \
+    "runs without a user namespace: the node cannot map the owners of /far"
 same "that container is removed" "" "$(request DELETE "/containers/mapped?force=1")"
 
 phase "their removal"

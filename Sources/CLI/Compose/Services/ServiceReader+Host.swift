@@ -104,7 +104,9 @@ extension ServiceReader {
             if !Self.plainRuntimes.contains(mode) { dropProtection("\(field.path) \(mode) is not supported", field) }
         case ("cgroup", "host"): stack.diagnostics.unsupported(field, advice: ": each container has one of its own")
         case ("userns_mode", _) where UserNamespace(rawValue: mode) != nil: break
-        case ("userns_mode", _): stack.diagnostics.unsupported(field, advice: ": use \(UserNamespace.choices)")
+        case ("userns_mode", _):
+            dropProtection("\(field.path) \(mode) is not supported", field)
+            stack.diagnostics.unsupported(field, advice: ": use \(UserNamespace.choices)")
         case ("network_mode", _) where service.sidecarMode != nil:
             uses = [NetworkUse(network: PredefinedNetwork.loopback.rawValue, aliases: [])]
         case ("pid", _) where mode.isOfAnother, ("ipc", _) where mode.isOfAnother:
