@@ -85,7 +85,7 @@ def watch(build: int) -> tuple[Counter[str], dict[str, list[str]]]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--commands", type=Path, metavar="FILE", help="write each Swift module's command there, as JSON")
+    parser.add_argument("--commands", type=Path, metavar="FILE", help="write the Swift modules' commands as JSON")
     arguments = parser.parse_args()
     modules, commands = watch(find_build())
     for module, ticks in [*modules.most_common(), ("in all", modules.total())]:
