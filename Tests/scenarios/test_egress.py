@@ -3,11 +3,12 @@
 import json
 import os
 import shutil
+import socket
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from harness import IMAGE, PYTHON, LabCase, eventually, slow
+from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, slow
 from harness.case import PREFIX
 from test_guides import GuideCase
 from test_older_deployers import release
@@ -123,7 +124,7 @@ class EgressInUse(GuardCase):
             self.assertIn(key, (self.folder / f"{key}-hook").read_text())
             self.assertEqual(self.ask(f"{key}-side", DATABASE), key)
             for service in (key, f"{key}-side"):
-                command = ("service", "run", f"{self.name}_{service}", *PEER, "ask", DATABASE)
+                command = ("service", "run", f"{self.name}_{service}", "--", *PEER, "ask", DATABASE)
                 self.assertEqual(self.swarmctl(*command).text, key)
 
     def test_a_sidecar_that_outlives_its_owner(self) -> None:
@@ -139,21 +140,25 @@ class EgressInUse(GuardCase):
 
     def test_another_address_or_router_changes_nothing(self) -> None:
         keys = {"cap_add": ["NET_ADMIN"], "ports": ["90"]}
-        services = {"twin": self.service(**keys), "app": self.service("no-metadata", **keys)}
+        services = {"twin": self.service(**keys), "app": self.service("public", **keys)}
         self.deploy({"services": services, "networks": {"default": {"ipam": {"config": [{"subnet": "10.88.0.0/24"}]}}}})
         ingress = self.bed.get("/networks/ingress")["IPAM"]["Config"][0]
         first = ingress["Gateway"].rpartition(".")[0]
-        place = f"{METADATA[0]}:90"
-        for key, own, outcomes in (("twin", 201, ["open"] * 3), ("app", 202, ["refused", "refused", "silent"])):
-            shell = ("exec", f"{self.name}_{key}", "sh", "-c")
+        # No answer returns through another node, so the mock counts what arrives.
+        inbox = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        inbox.bind((self.host_address, 0))
+        inbox.settimeout(TIMEOUT_SECONDS)
+        for key, own, outcome in (("app", 202, "refused"), ("twin", 201, "open")):
+            inside = ("exec", f"{self.name}_{key}")
             link = "$(busybox ip route | awk '/default/ {print $5}')"
-            self.swarmctl(*shell, f"busybox ip address add 10.88.0.{own}/24 dev {link}")
-            found = [self.ask(key, f"10.88.0.{own}>{place}")]
+            self.swarmctl(*inside, "sh", "-c", f"busybox ip address add 10.88.0.{own}/24 dev {link}")
+            self.assertEqual(self.ask(key, f"10.88.0.{own}>{DATABASE}"), outcome)
+            send = f"from socket import *; socket(type=SOCK_DGRAM).sendto(b'{key}', {inbox.getsockname()})"
             # The two nodes have the first addresses of the ingress network.
             for node in (2, 3):
-                self.swarmctl(*shell, f"busybox ip route replace {METADATA[0]} via {first}.{node}")
-                found.append(self.ask(key, place))
-            self.assertEqual(sorted(found), outcomes)
+                self.swarmctl(*inside, "busybox", "ip", "route", "replace", self.host_address, "via", f"{first}.{node}")
+                self.swarmctl(*inside, PYTHON, "-c", send)
+        self.assertEqual([inbox.recv(10), inbox.recv(10)], [b"twin"] * 2)
 
     def test_internal_networks_stay_closed_with_the_edition(self) -> None:
         web = self.service(command="httpd -f -h /www", **{"x-http": {"host": "in.test", "port": 80}})
