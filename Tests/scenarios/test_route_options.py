@@ -91,7 +91,8 @@ class RouteOptions(LabCase):
             "traefik.http.services.a.loadbalancer.server.port": "80",
             "traefik.http.services.a.loadbalancer.sticky.cookie": "true",
         }
-        self.deploy({"services": {"web": {"image": IMAGE, "deploy": {"replicas": 0, "labels": labels}}}})
+        web = {"image": IMAGE, "deploy": {"replicas": 0, "labels": labels}}
+        self.deploy({"x-http": "traefik", "services": {"web": web}})
         exported = self.write("export.yml", self.execute(*old, "stack", "export", self.name).stdout)
         self.assertIn("swarm.http-option.compress", exported.read_text())
         again = self.execute(*old, "stack", "deploy", "--resolve-image=never", "--strict", "-c", exported, self.name)
