@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """linters.py [--install]: runs shellcheck, ruff, mypy and eslint on all scripts except those in `lint-exempt`.
 
-Files that are not committed yet count, too. mypy checks only Python outside of Tests. `--install` installs the linters
-that have a file to check, and runs none.
+Files that are not committed yet count, too. mypy leaves out Tests, and the examples, whose libraries are only in their
+images. `--install` installs the linters that have a file to check, and runs none.
 """
 import os
 import re
@@ -125,13 +125,13 @@ class Linter:
     check: Callable[[list[Path]], bool]
     language: str
     install: Callable[[], None]
-    checks_tests: bool = True
+    leaves_out: tuple[str, ...] = ()
 
 
 LINTERS = [
     Linter(shellcheck, "shell", lambda: from_debian("shellcheck")),
     Linter(ruff, "python", lambda: from_pypi(RUFF)),
-    Linter(mypy, "python", lambda: from_pypi(MYPY), checks_tests=False),
+    Linter(mypy, "python", lambda: from_pypi(MYPY), leaves_out=("Tests/", "deploy/examples/")),
     Linter(eslint, "javascript", lambda: from_debian(*ESLINT)),
 ]
 
@@ -145,7 +145,7 @@ def main() -> int:
     work = {
         linter: [
             path for path, language in found.items()
-            if language == linter.language and path not in exempt and (linter.checks_tests or path.parts[0] != "Tests")]
+            if language == linter.language and path not in exempt and not str(path).startswith(linter.leaves_out)]
         for linter in LINTERS}
     if sys.argv[1:]:
         for linter, files in work.items():

@@ -1,11 +1,11 @@
 #!/bin/bash
 # shop.sh [PROGRAMS [TRIAL]]: the acceptance test "the shop loses nothing". Runs a real application of several services on a lab of three nodes
-# and works on its cluster under load: shop.py says how. The application is in ../shared/shop; without it the test is skipped. Its packages
+# and works on its cluster under load: shop.py says how. The application is in deploy/examples/shop. Its packages
 # and images are kept in .build/shop. Needs root, debootstrap and python3-pip. TRIAL is a script to run in place of shop.py.
 set -eu
 cd "$(dirname "$0")/../../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
-shop=../shared/shop
+shop=deploy/examples/shop
 work=$PWD/.build/shop
 limit_seconds=1800
 
@@ -14,10 +14,6 @@ fail() {
     exit 1
 }
 
-if [ ! -d "$shop" ]; then
-    echo "skipped: the shop that this test runs is not in $(realpath -m "$shop")"
-    exit 0
-fi
 [ "$(id -u)" = 0 ] || fail "only root can start a lab"
 [ -x "$programs/swarmd" ] || fail "there is no swarmd in $programs: make build"
 export PATH=$PATH:/usr/sbin:/sbin
@@ -29,13 +25,12 @@ if [ "$(cat "$work/state" 2>/dev/null)" != "$state" ]; then
     rm -rf "$work"
     mkdir -p "$work"
     cp -r "$shop" "$work/source"
-    chmod -R u+w "$work/source"
     "$work/source/fetch.sh" >"$work/fetch.log" 2>&1 || {
         tail -n 5 "$work/fetch.log" >&2
         fail "cannot get the shop's packages"
     }
-    # Remove product-specific settings: the defaults must work.
-    sed -i -E '/^ *(x-sticky|endpoint_mode):/d' "$work/source/compose.yml"
+    mkdir -p "$work/source/secrets"
+    echo s3cret-one >"$work/source/secrets/db_password.txt"
     echo 'services: {nginx: {deploy: {replicas: 2}}}' >"$work/source/two.yml"
     echo "$state" >"$work/state"
 fi
