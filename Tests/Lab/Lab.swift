@@ -273,6 +273,10 @@ struct LabTrait: SuiteTrait, TestScoping {
     var isIPv6 = false
     var formsCluster = true
 
+    func prepare(for test: Test) async throws {
+        try await ConditionTrait.enabled(if: getuid() == 0, "a lab needs root").prepare(for: test)
+    }
+
     func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {

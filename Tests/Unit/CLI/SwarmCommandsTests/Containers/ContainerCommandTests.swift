@@ -83,7 +83,7 @@ import Testing
     }
 
     /// A fake `ssh` runs the command locally, where `docker` is a symlink to `swarmctl`.
-    @Test(.enabled(if: CommandLineTool.docker.isInstalled))
+    @Test(.enabled(if: CommandLineTool.docker.isInstalled, "no docker client"))
     func dockersClientReachesANodeThroughSSH() async throws {
         try await FakeEngine.serve { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent().path
@@ -107,7 +107,7 @@ import Testing
 
     /// `swarmctl` sends the engine the same request as `docker`.
     @Test(
-        .enabled(if: CommandLineTool.docker.isInstalled),
+        .enabled(if: CommandLineTool.docker.isInstalled, "no docker client"),
         arguments: [
             "-it -p 8080:80 -p 127.0.0.1::81/udp -p 7000-7005:7 --expose 9-10 -v data:/d -v /anonymous --tmpfs /t:size=1m web:1 sh -c x",
             "--network name=n,alias=a,ip=10.0.0.9 --cpus 1.5 -m64m --memory-swap -1 --restart on-failure:3 --cap-add net_admin web:1",

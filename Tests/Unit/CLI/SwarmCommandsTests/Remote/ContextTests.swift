@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: CommandLineTool.docker.isInstalled))
+    @Test(.enabled(if: CommandLineTool.docker.isInstalled, "no docker client"))
     func dockerSharesTheContextsButNotTheCurrentOne() async throws {
         try await FakeEngine.serve { engine in
             func docker(_ line: String) async throws -> String {
