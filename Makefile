@@ -59,14 +59,14 @@ BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
 # Prints the heading $(1), and the comments of the targets $(2).
 define describe
-echo "$(1)"; $(foreach name,$(2),awk -F ':.*## ' '/^$(name):.*## / {printf "  make %-10s %s\n", $$1, $$2}' Makefile;)
+echo "$(1)"; $(foreach name,$(2),awk -F ':.*## ' '/^$(name):.*## / {printf "  make %-12s %s\n", $$1, $$2}' Makefile;)
 endef
 
 .PHONY: help
 help:
 	@$(call describe,Use,demo demo-down build install uninstall package)
 	@$(call describe,Change,fmt lint test test-one simulate clean)
-	@$(call describe,Longer,test-all fuzz release)
+	@$(call describe,Longer,test-all old-releases bench fuzz release)
 	@$(call describe,More,help-all)
 
 .PHONY: help-all
@@ -176,6 +176,10 @@ test-one: ## Run the tests that match T, with the last build's programs.
 .PHONY: test-all
 test-all: test-deps ## Run all tests, or only STEPS, or as many as fit in MINUTES.
 	@Tests/harness/runners/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
+
+.PHONY: old-releases
+old-releases: ## Build earlier releases, or VERSIONS, to test upgrades.
+	@Tests/harness/runners/old-releases.py $(VERSIONS)
 
 .PHONY: test-promise
 test-promise: test-deps build ## Run all or some SCENARIOS also on the last release, or on BASELINE; fail where only it passes.
@@ -307,6 +311,10 @@ fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test.
 	@echo "FUZZ_FIRST=$(FUZZ_FIRST)"
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_FIRST=$(FUZZ_FIRST) \
 	    .build/debug/swarmPackageTests.xctest --testing-library swift-testing --filter FuzzTests
+
+.PHONY: bench
+bench: $(B:%=bench-%) ## Run the benchmarks B, such as B=api.
+	@[ -n "$(B)" ] || { echo "name one with B=:" $$(sed -n '/^bench-deps/d; s/^bench-\([a-z-]*\):.*/\1/p' Makefile) >&2; exit 1; }
 
 .PHONY: bench-deps
 bench-deps: deps ## Install what the benchmarks compare with; starts no service.

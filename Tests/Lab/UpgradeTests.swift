@@ -4,7 +4,7 @@ import Testing
 /// Clusters of earlier commits, upgraded node by node to the current programs.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct UpgradeTests {
     @Test(
-        .enabled(if: !Release.early.isEmpty, "there are no programs of 0.1.0 or 0.2.0 in ../shared/released"),
+        .enabled(if: !Release.early.isEmpty, "there are no programs of 0.1.0 or 0.2.0: make old-releases"),
         arguments: Release.early)
     func r20dAClusterIsUpgradedNodeByNodeAndNothingStops(release: Release) throws {
         let lab = try Lab(name: "upgrade", number: 40, managers: 3, workers: 1, release: try release.unpack())
@@ -15,7 +15,7 @@ import Testing
 
     /// No command, alias, option or option value was removed, and nothing optional became required.
     @Test(
-        .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
+        .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits: make old-releases"),
         arguments: Release.all, ["swarmctl", "swarmd"])
     func theCommandLineIsBackwardCompatible(release: Release, program: String) throws {
         let old = try CommandLineHelp(of: "\(try release.unpack())/\(program)")
@@ -36,7 +36,7 @@ import Testing
 /// The same upgrade from 0.3.0 and later releases, with the features that they store in addition.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct RecentUpgradeTests {
     @Test(
-        .enabled(if: !Release.recent.isEmpty, "there are no programs of 0.3.0 or later in ../shared/released"),
+        .enabled(if: !Release.recent.isEmpty, "there are no programs of 0.3.0 or later: make old-releases"),
         arguments: Release.recent)
     func r20dAClusterIsUpgradedWithItsRoutesCopiesAndBackups(release: Release) throws {
         let lab = try Lab(name: "upgrade-recent", number: 43, managers: 3, workers: 1, release: try release.unpack())

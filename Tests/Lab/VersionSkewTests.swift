@@ -4,7 +4,7 @@ import Testing
 /// `swarmctl` and `swarmd` of different versions: during an upgrade, and on users' own machines.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct VersionSkewTests {
     @Test(
-        .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
+        .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits: make old-releases"),
         arguments: Release.all)
     func everydayCommandsWorkWithOlderDaemonsAndClients(release: Release) throws {
         let programs = try release.unpack()

@@ -1,6 +1,6 @@
 """Lets a benchmark measure an earlier release as one more peer, in the same run.
 
-BASELINE is a commit of ../shared/released, a folder with swarmd, swarmctl and container-init, or `none`. The default is
+BASELINE is a release's version or commit, a folder with swarmd, swarmctl and container-init, or `none`. The default is
 the release with the highest version. PEERS=0 leaves out Docker, runc and etcd.
 """
 import json
@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
 from cluster import Lab, table
-from harness.releases import PROGRAMS, RELEASED, UNPACKED, find
+from harness.releases import PROGRAMS, UNPACKED, find
 
 ROOT = Path(__file__).resolve().parents[2]
 BASELINE = os.environ.get("BASELINE", "")
@@ -58,7 +58,7 @@ def find_release() -> Side | None:
     if BASELINE == "none":
         return None
     if not (folder := find(BASELINE)):
-        print(f"skipped: the comparison with a release: there is none in {RELEASED}", file=sys.stderr)
+        print("skipped: the comparison with a release: make old-releases", file=sys.stderr)
         return None
     return Side(str(folder), folder.name if folder.parent == UNPACKED else "baseline")
 

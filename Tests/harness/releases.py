@@ -1,14 +1,16 @@
-"""The programs of earlier releases, which are kept beside the project."""
+"""The programs of earlier releases, which Tests/releases.txt lists. Only `make old-releases` builds them."""
 
 import os
-import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 from .lab import ROOT
 
+BUILT = ROOT / ".build/release-archives"
+# A cache with the same layout, which several checkouts can share.
 RELEASED = ROOT.parent / "shared/released"
 # The lab's tests unpack to the same place.
 UNPACKED = ROOT / ".build/released"
@@ -16,10 +18,27 @@ ARCHIVE = "programs.tar.xz"
 PROGRAMS = ("swarmd", "swarmctl", "container-init")
 
 
+class Release(NamedTuple):
+    version: str
+    commit: str
+    is_optional: bool
+
+
+LISTED = [
+    Release(words[0], words[1], "optional" in words)
+    for line in (ROOT / "Tests/releases.txt").read_text().splitlines()
+    if (words := line.partition("#")[0].split())
+]
+
+
 def archives() -> dict[str, Path]:
-    """Maps each commit to its COMMIT/programs.tar.xz or COMMIT.tar.xz."""
-    loose = {path.name.removesuffix(".tar.xz"): path for path in RELEASED.glob("*.tar.xz")}
-    return loose | {path.parent.name: path for path in RELEASED.glob(f"*/{ARCHIVE}")}
+    """Maps the commit of each release that is built or cached to its archive."""
+    return {
+        release.commit: path
+        for release in LISTED
+        for path in (RELEASED / f"{release.commit}.tar.xz", *(f / release.commit / ARCHIVE for f in (RELEASED, BUILT)))
+        if path.exists()
+    }
 
 
 def unpack(commit: str) -> Path:
@@ -40,24 +59,21 @@ def unpack(commit: str) -> Path:
 
 
 def version(commit: str) -> list[int]:
-    """Empty for the first release, which has no `--version`."""
-    answer = subprocess.run([unpack(commit) / "swarmd", "--version"], capture_output=True, text=True, check=False)
-    if answer.returncode not in (0, os.EX_USAGE):
-        sys.exit(f"swarmd of {commit} does not run: {answer.stderr.strip()}")
-    return [int(number) for number in re.findall(r"\d+", answer.stdout)]
+    return [int(number) for release in LISTED if release.commit == commit for number in release.version.split(".")]
 
 
 def find(name: str) -> Path | None:
-    """Takes a release's commit or archive, or a folder of programs. Without a name, returns the last release if any."""
+    """Takes a release's version, commit or archive, or a folder of programs. The default is the last release."""
     known = archives()
     if not name:
         return unpack(max(sorted(known), key=version)) if known else None
+    name = next((release.commit for release in LISTED if release.version == name), name)
     for commit, archive in known.items():
         if name in (commit, f"{commit}.tar.xz") or Path(name).resolve() == archive.resolve():
             return unpack(commit)
     if missing := [program for program in PROGRAMS if not os.access(Path(name, program), os.X_OK)]:
         sys.exit(
-            f"BASELINE={name} is neither a release in {RELEASED} ({', '.join(sorted(known)) or 'it has none'}), "
+            f"BASELINE={name} is neither a release of `make old-releases` ({', '.join(known) or 'none is built'}), "
             f"nor a folder with {', '.join(missing)}"
         )
     return Path(name).absolute()

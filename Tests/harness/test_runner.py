@@ -34,6 +34,7 @@ class RunnerTests(unittest.TestCase):
         shutil.copytree(TESTS / "harness", self.tests / "harness")
         (self.tests / "scenarios").mkdir()
         shutil.copy(TESTS / "scenarios/run.py", self.tests / "scenarios")
+        (self.tests / "releases.txt").write_text("0.8.0 broken\n0.9.0 older\n0.10.0 last\n")
         self.today = self.programs("1.0.0", "a")
 
     def programs(self, version: str, features: str) -> Path:
@@ -102,6 +103,7 @@ class RunnerTests(unittest.TestCase):
         self.assertIn("only the release passes", self.output)
         found = self.outcomes(FEATURES, "--promise", status=0, baseline="older.tar.xz")
         self.assertEqual(found, {"a": "passed", "b": "skipped"})
+        self.assertEqual(self.outcomes(FEATURES, "--promise", status=0, baseline="0.9.0"), found)
         (self.today / "features").write_text("ab")
         self.assertEqual(
             self.outcomes(FEATURES, "--promise", status=0, baseline="older"), {"a": "passed", "b": "passed"}
@@ -120,5 +122,5 @@ class RunnerTests(unittest.TestCase):
     def test_promise_needs_a_release_that_works(self) -> None:
         self.assertEqual(self.outcomes(FEATURES, "--promise", status=0), {"the promise": "skipped"})
         self.assertRegex(self.output, "^skipped: .*\n0 passed")
-        self.release("broken", "0.9.0", "")
+        self.release("broken", "0.8.0", "")
         self.assertEqual(self.outcomes(FEATURES, "--promise", "test_a", status=1)["the release"], "failure")

@@ -40,7 +40,7 @@ def main() -> int:
     elif baseline != "none" and (release := releases.find(baseline)):
         outcomes = promise.compare(suites, options.programs, release, options.lanes, options.logs)
     else:
-        outcomes = [Outcome("the promise", State.SKIPPED, f"it needs a release in {releases.RELEASED}, or BASELINE")]
+        outcomes = [Outcome("the promise", State.SKIPPED, "it needs `make old-releases`, or BASELINE")]
         print(*outcomes)
     if options.xunit:
         write_xunit(outcomes, options.xunit)

@@ -5,8 +5,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-# The downloads of `make test-deps`, in .build.
-DOWNLOADS = ("docker-clients", "docker-29", "cgroup2/kernel")
+# The downloads of `make test-deps` and the results of `make old-releases`, in .build.
+DOWNLOADS = ("docker-clients", "docker-29", "cgroup2/kernel", "release-archives")
 
 
 def remove(*paths: Path) -> None:

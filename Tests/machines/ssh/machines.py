@@ -28,11 +28,11 @@ import mixed  # noqa: E402
 import push  # noqa: E402
 import release  # noqa: E402
 from harness.guides import Command, File, follow, read_page  # noqa: E402
+from harness.releases import PROGRAMS, archives, unpack  # noqa: E402
 from lab import COMMAND_SECONDS, NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
 
-RELEASE = Path("../shared/released/c20d232a/programs.tar.xz")
+RELEASE = "c20d232a"
 WORK = Path(".build/machines").resolve()
-PROGRAMS = ("swarmd", "swarmctl", "container-init")
 THREE = ("root@a", "root@b", "root@c")
 REQUESTS_PER_SECOND = 50
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -68,15 +68,9 @@ def today():
 
 
 def released():
-    if not RELEASE.exists():
-        raise Skipped(f"the released programs are not in {RELEASE}")
-    programs = WORK / "released-programs"
-    if not programs.exists():
-        part = programs.with_suffix(".part")
-        part.mkdir(parents=True, exist_ok=True)
-        run("tar", "-xJf", RELEASE, "-C", part)
-        part.rename(programs)
-    return Packages("released", programs)
+    if RELEASE not in archives():
+        raise Skipped("it needs `make old-releases VERSIONS=0.3.0`")
+    return Packages("released", unpack(RELEASE))
 
 
 def has(output, *texts):

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from pathlib import Path
 
 from harness import PYTHON, ROOT
-from harness.releases import RELEASED, unpack
+from harness.releases import LISTED, archives, unpack
 from effects import expect
 from service import BROKEN, SETTLE_SECONDS, Service, flattened
 from setting import SCALABLE, Fault, Mode, Setting, Trait
@@ -338,12 +338,12 @@ def clients(programs: str) -> list[Operation]:
     releases = [
         client(
             f"swarmctl of {commit}",
-            unpack(commit) / "swarmctl" if exists else None,
-            f"it is in {RELEASED}",
+            unpack(commit) / "swarmctl" if commit in archives() else None,
+            "make old-releases",
             *words,
         )
-        for commit in ("5b6f965", "7753f6d1", "c20d232a", "3d58e7b6", "52b756db")
-        for exists in [(RELEASED / commit).exists()]
+        for _, commit, is_optional in LISTED
+        if not is_optional
     ]
     return [
         client("swarmctl", Path(programs, "swarmctl"), "make build", *words),

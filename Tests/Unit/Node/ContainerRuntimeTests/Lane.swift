@@ -26,12 +26,14 @@ enum Lane {
         return folder + "/container-init"
     }
 
-    private static let releasedPrograms = "../shared/released/5b6f965/programs.tar.xz"
-    static var hasReleasedPrograms: Bool { File.exists(releasedPrograms) }
+    private static let releasedPrograms: String? = [".build/release-archives", "../shared/released"]
+        .map { "\($0)/5b6f965/programs.tar.xz" }.first { File.exists($0) }
+    static var hasReleasedPrograms: Bool { releasedPrograms != nil }
 
     /// The first released `container-init`, unpacked into a folder of the lane.
     static func releasedInit(in folder: String) throws -> String {
-        let pid = try start("/bin/tar", ["tar", "-xJf", releasedPrograms, "-C", folder, "container-init"], [])
+        let archive = try #require(releasedPrograms)
+        let pid = try start("/bin/tar", ["tar", "-xJf", archive, "-C", folder, "container-init"], [])
         try #require(try ChildProcess.wait(pid).exitCode == 0)
         return folder + "/container-init"
     }

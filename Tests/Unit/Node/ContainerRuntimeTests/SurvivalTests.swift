@@ -113,7 +113,7 @@ extension ContainerLaneTests {
         }
 
         /// Supervisors keep running while swarmd is upgraded, including those of the first release.
-        @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of earlier commits in ../shared/released"))
+        @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of earlier commits: make old-releases"))
         func anOlderSupervisorServesOldRequestsAndRejectsNewOnes() async throws {
             let fixture = try Fixture("earlier")
             let runtime = try Fixture.makeRuntime(
