@@ -14,6 +14,8 @@ export PROGRAMS=.build/test
 # Number of lab suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
 # needs the rest of the processors, and delay the daemons by seconds.
 lanes=${LAB_LANES:-3}
+# The commands' tests mostly wait, because swarmctl watches each new service for 6 s. So several processes share them.
+command_lanes=5
 runs=${1:-each} part=${2:-} share=${3:-1} shares=${4:-1}
 [ "$runs" != all ] || export SEEDS=${SEEDS:-400} SLOW_SCENARIOS=1
 mkdir -p "$work"
@@ -50,10 +52,16 @@ problems() {
     grep -E 'skipped: |known fault: ' "$1" | cut -c 1-1000 | head -60
 }
 
-# The tests in a log that began and did not end.
-unfinished() {
-    awk '$1 == "◇" && $NF == "started." { open[$3] = 1 } ($1 == "✔" || $1 == "✘") && $2 == "Test" { delete open[$3] }
-        END { for (name in open) if (name ~ /\(/) print "did not end: " name }' "$1" | sort | head -40
+# Ends the run. Its readers often get only the end of its output.
+finish() {
+    $here/failures.py "$work"
+    echo "$passed passed, $failed failed"
+    exit $((failed > 0))
+}
+
+fail() { # fail NAME: counts a failure that NAME.log describes
+    echo "0 1" >"$work/$1.result"
+    failed=$((failed + 1))
 }
 
 root=
@@ -75,8 +83,8 @@ report_build() { # report_build lab|unit BUDGET_SECONDS: ends the run if the bui
     [ "$status" != 0 ] || return 0
     grep -E "error:" "$work/$1-build.log" | sort -u | head -40
     tail -n 20 "$work/$1-build.log"
-    echo "$passed passed, $((failed + 1)) failed"
-    exit 1
+    failed=$((failed + 1))
+    finish
 }
 
 # The lab's tests are one module, whose build leaves a processor to the virtual machine.
@@ -103,13 +111,13 @@ suites() {
 lab_tests() {
     [ -n "$root" ] || { echo "skipped: the lab's tests need root"; return; }
     start=$SECONDS
-    Tests/scenarios/run.py $PROGRAMS --list ${SLOW_SCENARIOS:+--all} >"$work/scenarios" || failed=$((failed + 1))
+    Tests/scenarios/run.py $PROGRAMS --list ${SLOW_SCENARIOS:+--all} >"$work/scenarios" 2>"$work/list.log" || fail list
+    $here/old-releases.py --missing
     suites >"$work/suites"
     awk '{ print $1, $2 }' "$work/suites" | xargs -P "$lanes" -L 1 $here/lab-suite.sh
     while read -r suite budget lab; do
         read -r seconds status <"$work/$suite.result"
         problems "$work/$suite.log"
-        [ "$status" != 137 ] || unfinished "$work/$suite.log"
         before=$failed
         count "$work/$suite.xml" "$suite"
         [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
@@ -126,12 +134,11 @@ lab_tests() {
     $here/host-state.sh >"$work/after"
     # Ignore the cgroups of labs from other runs, which may disappear meanwhile.
     if diff <(grep -v /swarm-lab- "$work/before") <(grep -vxFf <(grep /swarm-lab- "$work/before") "$work/after") \
-        >"$work/leaks"; then
+        >"$work/leaks.log"; then
         passed=$((passed + 1))
     else
-        echo "the machine is not as it was before (< before, > after):"
-        cat "$work/leaks"
-        failed=$((failed + 1))
+        sed -i '1i ✘ the machine is not as it was before (< before, > after):' "$work/leaks.log"
+        fail leaks
     fi
 }
 
@@ -147,7 +154,6 @@ report() { # report NAME BUDGET_SECONDS
     local name=$1 seconds status before=$failed
     read -r seconds status <"$work/$name.result"
     problems "$work/$name.log"
-    [ "$status" != 137 ] || unfinished "$work/$name.log"
     count "$work/$name.xml" "$name"
     [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
     took "$name" "$seconds" "$2"
@@ -164,15 +170,17 @@ unit_tests() {
     run "unit" 120 --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
     wait
     for name in "unit 120" "namespaces 150"; do report $name; done
-    in_turn() { run "$1" "$2" --no-parallel --filter "^${1%-*}\." --skip "$waiting" "${@:3}"; }
-    # The commands' tests mostly wait, and take longer than the others together, so they run in two halves.
-    first_half='^SwarmCommandsTests\.[A-R]'
     others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
-    run SwarmCommandsTests-1 200 --no-parallel --filter "$first_half" &
-    in_turn SwarmCommandsTests-2 200 --skip "$first_half" &
-    for module in $others; do in_turn "$module" 100; done
+    # Slow tests are neighbours, so they are dealt out one by one.
+    $PROGRAMS/unit.xctest --testing-library swift-testing --list-tests 2>"$work/commands.log" |
+        sed 's/(.*/\\(/' | sort -u | grep '^SwarmCommandsTests\.' >"$work/commands" || fail commands
+    for lane in $(seq $command_lanes); do
+        run SwarmCommandsTests-$lane 200 --no-parallel \
+            --filter "^SwarmCommandsTests\.($(sed -n "$lane~${command_lanes}s/^[^.]*\.//p" "$work/commands" | paste -sd '|'))" &
+    done
+    for module in $others; do run "$module" 100 --no-parallel --filter "^$module\." --skip "$waiting"; done
     wait
-    for half in 1 2; do report SwarmCommandsTests-$half 200; done
+    for lane in $(seq $command_lanes); do report SwarmCommandsTests-$lane 200; done
     for module in $others; do report "$module" 100; done
 }
 
@@ -235,11 +243,4 @@ cgroup2)
 *) echo "test.sh: there is no part $part, only: lab unit simulation cgroup2" >&2; exit 2 ;;
 esac
 
-# Readers of a long run often get only the end of its output.
-for result in "$work"/*.result; do
-    [ -e "$result" ] && read -r _ status <"$result" && [ "$status" != 0 ] || continue
-    echo "failed: $(basename "$result" .result)"
-    grep -E '✘|Error|^not ok' "${result%.result}.log" | cut -c 1-300 | head -4
-done
-echo "$passed passed, $failed failed"
-[ "$failed" = 0 ]
+finish

@@ -150,8 +150,9 @@ import Testing
     func onlyAPossibleRenamingIsRefused(settings: String, target: String, isRefused: Bool) async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            let first =
-                "{volumes: {d: {}}, services: {db: {image: mysql, command: mysqld, environment: [A=1], volumes: [\"d:/d\"]}}}"
+            let db = "image: mysql, command: mysqld, environment: [A=1], volumes: [\"d:/d\"]"
+            // The short `monitor` spares each case the watch of a first start.
+            let first = "{volumes: {d: {}}, services: {db: {\(db), deploy: {update_config: {monitor: 1ms}}}}}"
             let second = "{volumes: {d: {}}, services: {new: {\(settings), volumes: [\"d:\(target)\"]}}}"
             _ = try await folder.stack("deploy", first, on: engine)
             var added = try await folder.stack("deploy", second, on: engine)
