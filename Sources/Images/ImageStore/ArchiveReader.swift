@@ -1,3 +1,4 @@
+import Archives
 package import CArchive
 import Glibc
 import Primitives
@@ -62,6 +63,9 @@ package final class LayerReader {
     private let locale: locale_t?
     private let previousLocale: locale_t?
     private var sourceError: (any Error)?
+    private var hasBegun = false
+    /// The result of ``prefaced(_:)``, which libarchive reads in place.
+    private var beginning: UnsafeMutableRawBufferPointer?
 
     package init(_ source: DecompressedBytes) throws {
         self.source = source
@@ -78,10 +82,12 @@ package final class LayerReader {
                 return Unmanaged<LayerReader>.fromOpaque(context).takeUnretainedValue().supply(block)
             }, nil)
         guard status == ARCHIVE_OK else { throw sourceError ?? ArchiveProblem(archive) }
+        if beginning != nil { _ = try next() }
     }
 
     deinit {
         archive_read_free(archive)
+        beginning?.deallocate()
         if let locale {
             uselocale(previousLocale)
             freelocale(locale)
@@ -90,13 +96,27 @@ package final class LayerReader {
 
     private func supply(_ block: UnsafeMutablePointer<UnsafeRawPointer?>) -> la_ssize_t {
         do {
-            guard let bytes = try source.next() else { return 0 }
+            guard var bytes = try source.next() else { return 0 }
+            if !hasBegun { bytes = prefaced(bytes) }
+            hasBegun = true
             block.pointee = bytes.baseAddress
             return bytes.count
         } catch {
             sourceError = error
             return -1
         }
+    }
+
+    /// Puts a link before a POSIX archive, which `init` skips. Until libarchive 3.6 has read an ordinary link, it drops
+    /// targets that are only in a pax record. Our layers have long targets only there, and their digests depend on that.
+    private func prefaced(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        guard bytes.dropFirst(257).starts(with: "ustar\u{0}".utf8) else { return bytes }
+        let link = TarEntry(path: "link", kind: .link(to: "target")).header
+        let joined = UnsafeMutableRawBufferPointer.allocate(byteCount: link.count + bytes.count, alignment: 64)
+        joined.copyBytes(from: link)
+        UnsafeMutableRawBufferPointer(rebasing: joined[link.count...]).copyMemory(from: bytes)
+        beginning = joined
+        return UnsafeRawBufferPointer(joined)
     }
 
     /// The next entry; nil after the last.

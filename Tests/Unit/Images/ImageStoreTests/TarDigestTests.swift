@@ -22,6 +22,21 @@ struct TarDigestTests {
         #expect(ContentDigest(hashing: bytes).short == "470d72d7b220")
     }
 
+    @Test(arguments: [false, true]) func theFirstLinkOfALayerKeepsItsTarget(isHard: Bool) throws {
+        let folder = try TemporaryFolder()
+        for name in names.map({ Array($0.utf8) }) {
+            let link = LayerEntry(
+                path: [0x61], kind: isHard ? .hardLink(target: name) : .symbolicLink(target: name), mode: 0o777,
+                modified: image_time(tv_sec: 5, tv_nsec: 0))
+            let header = TarHeader.blocks(of: link)
+            let path = try folder.write(header + TarEntry.end, to: "layer")
+            let reader = try LayerReader(DecompressedBytes(OpenFile(path, O_RDONLY)))
+            var again: [UInt8] = []
+            while let entry = try reader.next() { again += TarHeader.blocks(of: entry) }
+            #expect(again == header)
+        }
+    }
+
     @Test func layersKeepTheirHeaders() {
         var bytes: [UInt8] = []
         for name in names.map({ Array($0.utf8) }) {
