@@ -199,7 +199,7 @@ test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd an
 
 .PHONY: test-follow
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
-	@Tests/scenarios/shop/shop.sh $(RELEASE) Tests/follow/shop.py
+	@Tests/scenarios/shop/shop.sh $(RELEASE) FollowedShop
 
 .PHONY: apps-deps
 apps-deps: test-deps ## Install what `make test-apps` needs; starts no service.
@@ -219,8 +219,8 @@ test-year: year-deps build ## Take three managers through a year in YEAR_MINUTES
 
 .PHONY: test-teams
 test-teams: test-deps build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
-	@Tests/harness/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow
-	@Tests/scenarios/shop/shop.sh $(RELEASE) Tests/teams/shop.sh
+	@Tests/scenarios/run.py $(RELEASE) --all RealFilesOfTeams
+	@Tests/scenarios/shop/shop.sh $(RELEASE) ShopsOfTeams
 
 .PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
@@ -331,7 +331,7 @@ bench-raft: bench-deps build ## Measure replicated writes, compared with etcd.
 
 .PHONY: bench-follow
 bench-follow: test-deps build ## Measure what STACKS (100) stacks that follow repositories cost the leader at rest.
-	@Tests/harness/inside.sh Tests/follow/follow.py $(RELEASE) rest
+	@Tests/harness/inside.sh Tests/benchmarks/follow.py $(RELEASE)
 
 .PHONY: bench-control
 bench-control: deps build ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.

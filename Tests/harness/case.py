@@ -1,7 +1,6 @@
 """The base class of scenarios: a lab for each class, and the commands that people type."""
 
 import contextlib
-import http.client
 import itertools
 import json
 import os
@@ -18,7 +17,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from .commands import TIMEOUT_SECONDS, Fault, eventually, run
+from .commands import TIMEOUT_SECONDS, eventually, run
 from .forge import Forge
 from .lab import ROOT, Lab, add_libraries
 from .networks import NetworkProfile
@@ -65,6 +64,13 @@ class LabCase(unittest.TestCase):
     budget_seconds = 100
     # How many tests run at the same time. More than one suits tests that leave the nodes alone.
     at_once = 1
+    # Each test goes on from the state that the previous one has left, so a failure skips the rest.
+    is_story = False
+    # Keeps the nodes' files on a tmpfs, because removing large images takes minutes on some disks.
+    is_in_memory = False
+    docker_program = DOCKER
+    # A test's measurements, which the runner prints when it passes.
+    figures = ""
     # For `swarmctl lab up`.
     lab_options: tuple[str, ...] = ()
     # The network in which the cluster is formed; by default a flat one.
@@ -84,6 +90,8 @@ class LabCase(unittest.TestCase):
         os.environ.update(HOME=str(work), SWARM_CHECK_INVARIANTS="1")
         (work / ".docker").mkdir()
         (work / ".docker/cli-plugins").symlink_to(DOCKER_CLIENTS / "config/cli-plugins")
+        if cls.is_in_memory:
+            run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
         lab = Lab(cls.programs, cls.managers, cls.workers, f"/run/{work.name}", PREFIX, cls.lab_options)
         cls.lab = cls.enterClassContext(lab)
         cls.bed, cls.nodes = Testbed(lab, work), lab.nodes
@@ -139,10 +147,15 @@ class LabCase(unittest.TestCase):
 
     def command(self, client: str, *words: object, node: str = MANAGER) -> list[str]:
         """The command line of one of CLIENTS at a node's socket. Skips the test if that client is missing."""
-        program = {"swarmctl": self.lab.swarmctl, "docker": DOCKER}[client]
+        program = {"swarmctl": self.lab.swarmctl, "docker": self.docker_program}[client]
         if not program:
             self.skipTest("there is no docker command: make test-deps")
         return [str(word) for word in (program, "-H", self.bed.socket(node), *words)]
+
+    def command_of(self, user: str, client: str, *words: object) -> list[str]:
+        """The command line of a user whom `self.bed.enrol` has added."""
+        program = self.command(client)[0]
+        return ["env", f"DOCKER_CONFIG={self.bed.work / user}", program, "--context", "lab", *map(str, words)]
 
     def client(self, client: str, *words: object, node: str = MANAGER, **options: Any) -> Result:
         return self.execute(*self.command(client, *words, node=node), **options)
@@ -184,16 +197,15 @@ class LabCase(unittest.TestCase):
 
     def page(self, path: str = "/", port: int = 0, node: str = MANAGER) -> str:
         """What a visitor gets at a published port, by default at `self.port`."""
-        connection = http.client.HTTPConnection(self.bed.address(node), port or self.port, timeout=REQUEST_SECONDS)
-        try:
-            connection.request("GET", path)
-            answer = connection.getresponse()
-            self.assertEqual(answer.status, 200, path)
-            return answer.read().decode().strip()
-        except (OSError, http.client.HTTPException) as error:
-            raise Fault(f"{node}:{connection.port}{path}: {error!r}") from None
-        finally:
-            connection.close()
+        answer = self.bed.request(node, port or self.port, path, seconds=REQUEST_SECONDS)
+        self.assertEqual(answer.status, 200, path)
+        return answer.body.strip()
+
+    def fails_with(self, text: str, client: Callable[..., Result], *words: object, **options: Any) -> None:
+        """Calls a method such as `self.swarmctl`, whose command must fail with this text in its standard error."""
+        result = client(*words, must_succeed=False, **options)
+        self.assertNotEqual(result.status, 0, result.output)
+        self.assertIn(text, result.stderr)
 
     def becomes(self, value: Callable[[], object], expected: object, seconds: float = TIMEOUT_SECONDS) -> None:
         """Waits until a function returns the expected value. Its commands may fail until then."""

@@ -70,7 +70,7 @@ class KillTrial:
             raise Fault("no kill came during a deployment")
 
     def deploy(self, arguments: list[str], victim: str = "", moment: float = 0) -> int:
-        leader = eventually(self.leader)
+        leader = self.bed.await_leader()
         socket = self.bed.socket(self.chance.choice(self.bed.lab.nodes))
         command = [self.bed.lab.swarmctl, "-H", socket, "stack", "deploy", "--on-failure=rollback", *arguments]
         with tempfile.TemporaryFile("w+") as output:
@@ -84,20 +84,13 @@ class KillTrial:
                     client.kill()
                 elif victim == "leader":
                     self.bed.control("kill", leader)
-                    eventually(lambda: self.leader(other_than=leader))
+                    self.bed.await_leader(other_than=leader)
                     self.bed.control("start", leader)
                 return client.wait(END_SECONDS)
             finally:
                 client.kill()
                 output.seek(0)
                 self.output = output.read()
-
-    def leader(self, other_than: str = "") -> str:
-        asked = next(node for node in self.bed.lab.nodes if node != other_than)
-        for node in self.bed.get("/nodes", asked):
-            if node["ManagerStatus"].get("Leader") and node["Description"]["Hostname"] != other_than:
-                return node["Description"]["Hostname"]
-        raise Fault("no manager leads")
 
     def records(self) -> list[dict[str, Any]]:
         return self.bed.get(f"/stacks/{self.stack}/deployments")

@@ -38,7 +38,9 @@ def main(programs: str, path: str, *names: str) -> None:
     def work() -> None:
         with contextlib.suppress(queue.Empty):
             while True:
-                ended.put(outcome_of(waiting.get_nowait()))
+                ended.put(outcome := outcome_of(waiting.get_nowait()))
+                while case.is_story and outcome.state == State.FAILED:
+                    ended.put(Outcome(waiting.get_nowait().id(), State.SKIPPED, f"it builds on {outcome.test}"))
 
     limit = BUDGETS_UNTIL_TIMEOUT * case.budget_seconds
     deadline = time.monotonic() + limit

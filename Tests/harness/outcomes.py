@@ -42,7 +42,8 @@ def outcome_of(test: unittest.TestCase) -> Outcome:
     failures += ["it passes, but is marked as an expected failure" for _ in result.unexpectedSuccesses]
     skips = [reason for _, reason in result.skipped] + ["a known fault" for _ in result.expectedFailures]
     state = State.FAILED if failures else State.SKIPPED if skips else State.PASSED
-    return Outcome(test.id(), state, "\n".join(failures or skips[:1]), time.monotonic() - began)
+    detail = "\n".join(failures or skips[:1]) or getattr(test, "figures", "")
+    return Outcome(test.id(), state, detail, time.monotonic() - began)
 
 
 def summary(outcomes: list[Outcome]) -> str:

@@ -86,6 +86,16 @@ class RunnerTests(unittest.TestCase):
         expected |= dict.fromkeys(("fails_a_part", "crashes", "no_lab", "hangs"), "failure")
         self.assertEqual(self.outcomes(source, status=1), expected)
 
+    def test_a_story_ends_at_its_first_failure(self) -> None:
+        source = FEATURES + "    def test_c(self): pass\n"
+        self.assertEqual(self.outcomes(source, status=1)["c"], "passed")
+        found = self.outcomes(source + "    is_story = True", status=1)
+        self.assertEqual(found, {"a": "passed", "b": "failure", "c": "skipped"})
+
+    def test_figures_are_printed(self) -> None:
+        self.outcomes("class Counts(Case):\n    def test_a(self): self.figures = '7 requests'", status=0)
+        self.assertIn("7 requests", self.output)
+
     def test_slow_ones_need_all(self) -> None:
         source = FEATURES.replace("def test_b", "@slow\n    def test_b")
         self.assertEqual(self.outcomes(source, status=0), {"a": "passed"})

@@ -68,7 +68,7 @@ def all_pieces(root: Path) -> list[Piece]:
     demo = f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh"
     return [
         *tests(),
-        Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1200),
+        Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1450),
         Piece("year", f"Tests/scenarios/year/run.py {PROGRAMS}", 1300, ("year-deps",)),
         Piece("mutants", "Tests/harness/runners/mutants.py", 1800),
         *matrix(root, "matrix", "--all --shrink", 900),
@@ -78,12 +78,12 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("docker-py", f"Tests/peers/docker-py/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
         Piece("shop", f"{SHOP} {PROGRAMS}", 1100, ("client-deps",)),
-        Piece("shop/follow", f"{SHOP} {PROGRAMS} Tests/follow/shop.py", 1100, ("client-deps",)),
-        Piece("shop/kills", f"{SHOP} {PROGRAMS} Tests/follow/shop_kills.py", 1100, ("client-deps",)),
-        Piece("shop/teams", f"{SHOP} {PROGRAMS} Tests/teams/shop.sh", 900, ("client-deps",)),
+        Piece("shop/follow", f"{SHOP} {PROGRAMS} FollowedShop", 1100, ("client-deps",)),
+        Piece("shop/kills", f"{SHOP} {PROGRAMS} KilledShop", 1100, ("client-deps",)),
+        Piece("shop/teams", f"{SHOP} {PROGRAMS} ShopsOfTeams", 900, ("client-deps",)),
         # It takes the images that the piece `shop` has built.
         Piece("shop/migration", f"Tests/peers/migration/migration.py {PROGRAMS} shop", 600, ("bench-deps",)),
-        Piece("teams", f"{INSIDE} Tests/teams/teams.py {PROGRAMS} real_files_pass_after_stack_allow", 300),
+        Piece("teams", f"Tests/scenarios/run.py {PROGRAMS} --all RealFilesOfTeams", 300),
         *apps(root),
         Piece("apparmor", f"PROGRAMS={PROGRAMS} Tests/machines/apparmor/apparmor.sh", 400),
         Piece("kubernetes", kubernetes, 400, ("kubernetes-deps",)),

@@ -13,13 +13,7 @@ start=$SECONDS
 command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/")
 # The matrix starts hundreds of tasks, which must not delay the daemons of the other suites.
 [ "$suite" != Matrix ] || command=(nice Tests/scenarios/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
-[ "$suite" != Guards ] || command=(Tests/guards/guards.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Machines ] || command=(Tests/machines/ssh/machines.py "${bundle%/*}" quick --xunit "$work/$suite.xml")
-[ "$suite" != Files ] || command=(Tests/files/files.py "${bundle%/*}" --xunit "$work/$suite.xml")
-[ "$suite" != Follow ] || command=(Tests/follow/follow.py "${bundle%/*}" --xunit "$work/$suite.xml")
-[ "$suite" != Roles ] || command=(Tests/roles/roles.py "${bundle%/*}" --xunit "$work/$suite.xml")
-[ "$suite" != Users ] || command=(Tests/users/users.py "${bundle%/*}" --xunit "$work/$suite.xml")
-[ "$suite" != Teams ] || command=(Tests/teams/teams.py "${bundle%/*}" --xunit "$work/$suite.xml")
 command=(timeout --signal KILL $((4 * ${budget:-100})) Tests/harness/inside.sh "${command[@]}")
 # A class of scenarios gets its namespaces and its timeout from their runner.
 [[ $suite != test_* ]] || command=(Tests/scenarios/run.py "${bundle%/*}" "$suite" ${SLOW_SCENARIOS:+--all} --xunit "$work/$suite.xml")

@@ -102,7 +102,7 @@ suites() {
     awk '/^@Suite/ { text = "" } text != "-" { text = text " " $0 } text ~ /^ @Suite.*[ )]struct / { print text; text = "-" }' \
         Tests/Lab/*.swift |
         sed -nE 's/.*\.lab\("([a-z-]+)".*struct ([^ :]+).*/\2 \1/p; t; s/.*struct ([^ :]+).*/\1 -/p' |
-        cat - <(printf '%s -\n' Teams Files Follow Guards Matrix Machines Roles Users) | while read -r name lab; do
+        cat - <(printf '%s -\n' Matrix Machines) | while read -r name lab; do
         read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
         [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
     done | cat - "$work/scenarios" | sort -k 2,2nr -k 1,1 | sed -n "$share~${shares}p"
@@ -187,7 +187,7 @@ unit_tests() {
 # The tests of the project's own scripts: test_*.py in any folder of Tests except those with scenarios.
 script_tests() {
     local folder name start status
-    for folder in $(find Tests -name 'test_*.py' -printf '%h\n' | sort -u | grep -vxE "Tests/(scenarios|peers/.*)"); do
+    for folder in $(find Tests -name 'test_*.py' -printf '%h\n' | sort -u | grep -vxE "Tests/(scenarios|scenarios/shop|peers/.*)"); do
         name=python-${folder##*/} start=$SECONDS
         timeout --kill-after 30 240 $here/python-tests.py "$folder" "$work/$name.xml" >"$work/$name.log" 2>&1
         status=$?

@@ -1,7 +1,7 @@
 #!/bin/bash
 # shop.sh [PROGRAMS [TRIAL]]: the acceptance test "the shop loses nothing". Runs a real application of several services on a lab of three nodes
 # and works on its cluster under load: shop.py says how. The application is in deploy/examples/shop. Its packages
-# and images are kept in .build/shop. Needs root, debootstrap and python3-pip. TRIAL is a script to run in place of shop.py.
+# and images are kept in .build/shop. Needs root, debootstrap and python3-pip. TRIAL is a class of test_shop.py to run in place of shop.py.
 set -eu
 cd "$(dirname "$0")/../../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
@@ -35,9 +35,12 @@ if [ "$(cat "$work/state" 2>/dev/null)" != "$state" ]; then
     echo "$state" >"$work/state"
 fi
 
+export AGAIN=1
+[ $# -lt 2 ] || exec Tests/scenarios/run.py "$programs" --folder Tests/scenarios/shop --all "$2"
+
 folder=$(mktemp -d)
 trap 'rmdir "$folder"' EXIT
 # Use a tmpfs (about 4 GB), because removing three nodes' images takes minutes on some disks. The timeout runs inside
 # the namespaces, so that the test gets SIGTERM and can clean up.
-AGAIN=1 Tests/harness/inside.sh sh -c 'mount -t tmpfs tmpfs "$1" && shift && exec "$@"' sh "$folder" \
-    timeout --kill-after 60 $limit_seconds "${2:-Tests/scenarios/shop/shop.py}" "$programs" "$work/source" "$folder"
+Tests/harness/inside.sh sh -c 'mount -t tmpfs tmpfs "$1" && shift && exec "$@"' sh "$folder" \
+    timeout --kill-after 60 $limit_seconds Tests/scenarios/shop/shop.py "$programs" "$work/source" "$folder"

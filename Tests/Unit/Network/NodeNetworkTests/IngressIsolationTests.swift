@@ -4,7 +4,7 @@ import Testing
 
 @testable import NodeNetwork
 
-/// Which tasks are isolated. `Tests/guards/guards.py` runs the rules.
+/// Which tasks are isolated. The scenario `Enforcement` runs the rules.
 @Suite struct IngressIsolationTests {
     private let node = NodeID(value: 1)
 

@@ -2,7 +2,7 @@ import Testing
 
 @testable import DoorProxy
 
-/// The routes with `allow` and `forward-auth`. `Tests/guards/guards.py` runs the rules.
+/// The routes with `allow` and `forward-auth`. The scenario `Enforcement` runs the rules.
 @Suite struct ProxyAccessTests {
     @Test func onlyTheNamedServicesTasksAreAsked() throws {
         let labels = ["swarm.http.forward-auth": "http://web:9091/verify"]

@@ -70,7 +70,8 @@ class Patience:
             await asyncio.sleep(TICK_SECONDS)
             self.pause = max(self.pause, loop.time() - due)
             self.ticks += 1
-            for limit in [limit for limit, begun in self.limits.items() if self.ticks - begun > HANG_SECONDS / TICK_SECONDS]:
+            oldest = self.ticks - HANG_SECONDS / TICK_SECONDS
+            for limit in [limit for limit, begun in self.limits.items() if begun < oldest]:
                 # Expire it only once: an expired timeout cannot be rescheduled.
                 del self.limits[limit]
                 limit.reschedule(loop.time())
