@@ -153,10 +153,7 @@ struct ProxyProcess: Sendable {
         // By descriptor, because a socket's path is limited to 107 bytes.
         let directory = try File.open(folder, O_RDONLY | O_DIRECTORY)
         let socket = try LocalSocket.connect(to: "\(directory.path)/\(ProxyKeeper.socketFile)")
-        var limit = timeval(tv_sec: ProxyLimits.commandSeconds, tv_usec: 0)
-        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
-            setsockopt(socket.number, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
-        }
+        setTimeouts([SO_RCVTIMEO, SO_SNDTIMEO], seconds: ProxyLimits.commandSeconds, on: socket.number)
         try socket.write(all: Array((line + "\n").utf8))
         shutdown(socket.number, Int32(SHUT_WR))
         _ = consume directory

@@ -1,6 +1,7 @@
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// One end of a connection between `swarmd` and the network process, or between its keeper and carrier.
 final class ProcessSocket: Sendable {
@@ -19,11 +20,9 @@ final class ProcessSocket: Sendable {
         _ socket: consuming MessageSocket, isPatient: Bool = false, seconds: Int64 = ProcessLimits.answerSeconds
     ) {
         self.socket = socket
-        var limit = timeval(tv_sec: Int(seconds), tv_usec: 0)
-        for option in isPatient ? [SO_SNDTIMEO] : [SO_SNDTIMEO, SO_RCVTIMEO] {
-            _ = setsockopt(
-                self.socket.descriptor.number, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
-        }
+        setTimeouts(
+            isPatient ? [SO_SNDTIMEO] : [SO_SNDTIMEO, SO_RCVTIMEO], seconds: Int(seconds),
+            on: self.socket.descriptor.number)
     }
 
     /// Returns nil if no process is listening.
