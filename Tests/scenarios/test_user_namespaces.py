@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import stat
 import struct
 import tarfile
 import unittest
@@ -153,6 +154,13 @@ class UserNamespaces(NamespaceCase):
             self.assertIn(WITHOUT + reason, result.stderr)
             self.assertIn(WITHOUT + reason, self.swarmctl("logs", f"{self.name}b").stderr)
             self.swarmctl("rm", f"{self.name}b")
+
+    def test_only_a_required_one_is_given_in_doubt(self) -> None:
+        os.mknod(self.folder / "bus", stat.S_IFSOCK | 0o600)
+        for option in ("--cap-add=MKNOD", f"--volume={self.folder}/bus:/bus"):
+            for mode in ("preferred", "required"):
+                result = self.swarmctl("run", "--rm", "--userns", mode, option, IMAGE, *MAP)
+                self.assertEqual([result.text.split()[1] == "0", WITHOUT in result.stderr], [mode == "preferred"] * 2)
 
     def test_dockers_client_keeps_it(self) -> None:
         self.deploy(self.file(userns_mode="auto"), "--detach")

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ContainerRuntime
 public import DockerSchema
+import Glibc
 public import LaunchProtocol
 public import LinuxSystem
 public import Logging
@@ -107,6 +108,8 @@ public struct ContainerHost: Sendable {
         let obstacle: String
         if let known = task.spec.container.userNamespaceObstacle(isInHostNetwork: wanted.namespaces.network == .host) {
             obstacle = known
+        } else if mode != .required, let doubt = task.spec.container.doubtAboutUserNamespace {
+            obstacle = doubt
         } else {
             do {
                 configuration.hasUserNamespace = true
@@ -114,6 +117,12 @@ public struct ContainerHost: Sendable {
             } catch let failure as LaunchFailure where failure.stage == LaunchFailure.userNamespace {
                 obstacle = failure.reason
             }
+        }
+        if mode == .required, task.spec.isConfined {
+            throw Failure(
+                .invalidArgument,
+                "the container requires a user namespace, and cannot have one: \(obstacle); change that, or lift the "
+                    + "requirement: it comes from userns_mode, or from an administrator's `stack allow --userns`")
         }
         if mode == .required { throw UserNamespace.refusal(of: "the container", obstacle) }
         log.warning("container \(task.name) runs without a user namespace: \(obstacle)")
@@ -269,6 +278,21 @@ public struct ContainerHost: Sendable {
             } catch { log.error("cannot remove container \(id): \(error)") }
         }
         return removed
+    }
+}
+
+extension ContainerSpec {
+    /// Why the container would start in a user namespace, and probably fail later.
+    fileprivate var doubtAboutUserNamespace: String? {
+        if capabilitiesAdded.contains(where: { $0.uppercased().hasSuffix("MKNOD") }) {
+            return "it adds the capability MKNOD"
+        }
+        let sockets = mounts.compactMap(\.boundPath).first { path in
+            var status = stat()
+            return path.pathNames.first == "run" || path.pathNames.starts(with: ["var", "run"])
+                || stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFSOCK
+        }
+        return sockets.map { "a server at \($0) would not know its users" }
     }
 }
 
