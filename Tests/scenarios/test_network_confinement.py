@@ -1,21 +1,42 @@
 """`swarm-network` does its work with few privileges. NetworkProfileTests has the calls that its filters refuse."""
 
 import os
+import shutil
 from pathlib import Path
 from unittest import mock
 
-from harness import IMAGE, LabCase, eventually
+from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, slow
+from test_older_deployers import release
 
 DAC_OVERRIDE, SETPCAP, NET_ADMIN, SYS_CHROOT, SYS_ADMIN = (1 << bit for bit in (1, 8, 12, 18, 21))
 CARRIER = NET_ADMIN | SYS_ADMIN
 KEEPER = CARRIER | DAC_OVERRIDE | SETPCAP | SYS_CHROOT
+# Connects by IPv6, and sends its request when its input ends.
+CLIENT = r"""
+import socket, sys
+connection = socket.create_connection(("::1", sys.argv[1]))
+print("connected", flush=True)
+sys.stdin.read()
+connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+print(connection.makefile().read())
+"""
+# Answers each question with 192.0.2.7.
+NAME_SERVER = """
+import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", 53))
+while True:
+    query, client = server.recvfrom(512)
+    head, record = bytes.fromhex("8180 0001 0001 0000 0000"), bytes.fromhex("c00c 0001 0001 00000000 0004 c0000207")
+    server.sendto(query[:2] + head + query[12:query.index(0, 12) + 5] + record, client)
+"""
 
 
 def status(thread: Path) -> dict[str, str]:
     return dict(line.split(":\t", 1) for line in (thread / "status").read_text().splitlines() if ":\t" in line)
 
 
-class NetworkConfinement(LabCase):
+class ConfinementCase(LabCase):
     managers, workers, budget_seconds = 1, 1, 60
 
     @classmethod
@@ -41,14 +62,49 @@ class NetworkConfinement(LabCase):
         links = self.on("n1", "nsenter", "--net=/run/swarm/network/node.netns", "ip", "-d", "link").text
         self.assertIn("numqueues 2", links)
 
-    def test_all_threads_are_confined_also_after_a_crash(self) -> None:
+    def deploy_servers(self) -> None:
         def service(node: str) -> dict:
             deploy = {"placement": {"constraints": [f"node.hostname=={node}"]}, "update_config": {"monitor": "100ms"}}
             return {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "deploy": deploy}
 
         self.deploy({"services": {"n1": service("n1"), "n2": service("n2") | {"ports": [f"{self.port}:80"]}}})
+
+
+class NetworkConfinement(ConfinementCase):
+    def test_all_threads_are_confined_also_after_a_crash(self) -> None:
+        self.deploy_servers()
         eventually(self.check)
         first = self.process("carry")
         self.on("n1", "kill", "-KILL", first.name)
         self.becomes(first.exists, False)
         eventually(self.check)
+
+    def test_the_resolver_asks_a_server_inside_of_a_container(self) -> None:
+        server = {"image": IMAGE, "init": True, "command": [PYTHON, "-BESc", NAME_SERVER], "volumes": ["/usr:/usr:ro"]}
+        self.deploy({"services": {"dns": server | {"dns": "127.0.0.1"}}}, "-d")
+        lookup = ("exec", f"{self.name}_dns.1", "busybox", "nslookup", "-type=a", "own.test", "127.0.0.11")
+        eventually(lambda: self.assertIn("192.0.2.7", self.swarmctl(*lookup).text))
+
+
+@slow
+class NetworkConfinementThroughUpgrades(ConfinementCase):
+    budget_seconds = 120
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
+        super().setUpClass()
+
+    def test_a_confined_process_takes_and_hands_over_a_connection(self) -> None:
+        self.deploy_servers()
+        self.becomes(self.page, "hello")
+        for swarmd in (self.current / "swarmd", shutil.copy(self.current / "swarmd", self.folder)):
+            former = self.process("carry")
+            enter = ["nsenter", f"--net=/proc/{self.lab.daemon('n1')}/ns/net"]
+            client = self.spawn([*enter, PYTHON, "-c", CLIENT, str(self.port)])
+            self.assertEqual(client.stdout.readline(), b"connected\n")
+            self.kill("n1")
+            self.bed.control("start", f"--swarmd={swarmd}", f"--container-init={self.current}/container-init", "n1")
+            eventually(lambda old=former.name: self.assertNotIn(old, self.process("carry").name.split()))
+            self.assertIn(b"hello", client.communicate(timeout=TIMEOUT_SECONDS)[0])
+            eventually(self.check)
