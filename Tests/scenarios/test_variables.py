@@ -71,10 +71,9 @@ class Variables(GitCase):
 
     def test_config_advises_decrypt_for_a_required_variable(self) -> None:
         self.env("set", "A=zebra")
-        for file in [idle(hostname="${A:?}"), idle(secrets=["a"]) | {"secrets": {"a": {"environment": "A"}}}]:
-            self.write("compose.yml", file)
-            self.assertIn("add --decrypt, and --stack", self.swarmctl("stack", "config", must_succeed=False).stderr)
-            self.swarmctl("stack", "config", "--decrypt", "--stack", self.name)
+        self.write("compose.yml", idle(hostname="${A:?}"))
+        self.assertIn("add --decrypt, and --stack", self.swarmctl("stack", "config", must_succeed=False).stderr)
+        self.assertIn("zebra", self.swarmctl("stack", "config", "--decrypt", "--stack", self.name).stdout)
         self.write("compose.yml", idle(hostname="${A"))
         self.assertNotIn("--decrypt", self.swarmctl("stack", "config", must_succeed=False).stderr)
 

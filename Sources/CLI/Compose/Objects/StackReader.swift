@@ -366,9 +366,7 @@ extension StackReader {
         default:
             let name = try field.nonEmptyText()
             guard let value = environment(at: field.place)[name] else {
-                var error = field.error("names \(name), which is not set")
-                error.lacksVariable = true
-                throw error
+                throw field.error("names \(name), which is not set")
             }
             return (Array(value.utf8), loader.clearText.salt(of: value))
         }
