@@ -24,7 +24,7 @@ print(connection.makefile().read())
 NAME_SERVER = """
 import socket
 server = socket.socket(type=socket.SOCK_DGRAM)
-server.bind(("127.0.0.1", 53))
+server.bind(("10.77.3.53", 53))
 while True:
     query, client = server.recvfrom(512)
     head, record = bytes.fromhex("8180 0001 0001 0000 0000"), bytes.fromhex("c00c 0001 0001 00000000 0004 c0000207")
@@ -81,7 +81,10 @@ class NetworkConfinement(ConfinementCase):
 
     def test_the_resolver_asks_a_server_inside_of_a_container(self) -> None:
         server = {"image": IMAGE, "init": True, "command": [PYTHON, "-BESc", NAME_SERVER], "volumes": ["/usr:/usr:ro"]}
-        self.deploy({"services": {"dns": server | {"dns": "127.0.0.1"}}}, "-d")
+        address = "10.77.3.53"
+        server |= {"dns": address, "networks": {"default": {"ipv4_address": address}}}
+        network = {"ipam": {"config": [{"subnet": "10.77.3.0/24"}]}}
+        self.deploy({"services": {"dns": server}, "networks": {"default": network}}, "-d")
         lookup = ("exec", f"{self.name}_dns.1", "busybox", "nslookup", "-type=a", "own.test", "127.0.0.11")
         eventually(lambda: self.assertIn("192.0.2.7", self.swarmctl(*lookup).text))
 
