@@ -68,6 +68,14 @@ class Pushes(LabCase):
         source = self.bed.get(f"/stacks/{self.name}/source", held="1")
         return source["State"], source["Deployed"]["Commit"]
 
+    @slow
+    def test_push_must_meet_the_demands_on_its_stack(self) -> None:
+        self.swarmctl("stack", "allow", self.name, "--userns")
+        self.commit(web=service(1))
+        self.assertIn("userns_mode: required", self.push(status=1))
+        self.commit(web=service(2) | {"userns_mode": "required"})
+        self.push()
+
     def test_held_push_is_deployed_with_the_option_approve(self) -> None:
         first = self.commit("WORD=hunter2", web=service("${WORD}"))
         self.push()

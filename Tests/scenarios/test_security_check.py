@@ -1,6 +1,7 @@
 """`swarmctl check --security`: each finding goes when its remedy is applied as printed."""
 
 import json
+import re
 import shlex
 
 from harness import IMAGE, LabCase
@@ -48,11 +49,15 @@ class SecurityCheck(LabCase):
         self.swarmctl("user", "add", "ada", "--view=*")
         self.swarmctl("update", "--isolate-ingress=false", "--apparmor=false")
         self.assertEqual(self.status("--security", "--strict"), 1)
-        self.assertIn("5 subjects checked: 10 warnings, 4 notes", self.swarmctl("check", "--security").stdout)
+        self.assertIn("5 subjects checked: 20 warnings, 4 notes", self.swarmctl("check", "--security").stdout)
         services = [f"service {name}{' publishes' if 'port' in name else ''}" for name in RISKS]
         for text in [*services, "user ada", "ingress", "AppArmor", "not locked"]:
             self.apply_remedy(text)
             self.assertNotIn(text, "\n".join(self.findings()))
+        for name in [*RISKS, "harmless"]:
+            self.apply_remedy(f"no user namespace, no limit on processes, open metadata service: {name}")
+        self.swarmctl("service", "update", "--detach", "--cap-add=SYS_NICE", "harmless")
+        self.apply_remedy("gets no user namespace")
 
         plain = {"image": IMAGE, "deploy": {"replicas": 0}, "configs": ["page"], "volumes": ["data:/data"]}
         risky = {"volumes": ["/etc:/a:ro", "top:/b"], "devices": ["/dev/kmsg"], "security_opt": ["seccomp=unconfined"]}
@@ -61,6 +66,22 @@ class SecurityCheck(LabCase):
         self.deploy({"services": {"web": plain | risky}} | rest, stack="shop")
         self.assertEqual(sum("compose file of shop" in remedy for remedy in self.findings().values()), 4)
         self.deploy({"services": {"web": plain}} | rest, "--allow-loss", stack="shop")
+
+        self.swarmctl("user", "update", "ada", "--deploy-add=shop")
+        self.apply_remedy("deployers of shop")
+        port = {"target": 80, "published": 8082, "x-allow": ["203.0.113.0/24"]}
+        inner = {"image": IMAGE, "deploy": {"replicas": 0}, "networks": ["back"]}
+        stack = {"web": plain, "db": inner, "cache": inner, "door": inner | {"ports": [port]}}
+        rest |= {"services": stack, "networks": {"back": {"internal": True}}}
+        self.deploy(rest, stack="shop")
+        found = self.findings()
+        self.assertIn("no user namespace, no limit on processes: shop_cache, shop_db", found)
+        self.assertIn("no user namespace, no limit on processes, a way out of internal networks: shop_door", found)
+        for message, remedy in found.items():
+            for key in re.findall(r"shop_(\w+)", message):
+                stack[key] = stack[key] | dict(re.findall(r"`(\S+): (\S+)`", remedy))
+        self.deploy(rest, stack="shop")
+        self.deploy({"services": {"web": {"image": IMAGE, "deploy": {"replicas": 0}}}}, "--edition=2027")
 
         # Only this note stays, because a cluster always has join tokens.
         tokens = {role: self.swarmctl("token", role, "-q").stdout for role in ("worker", "manager")}
