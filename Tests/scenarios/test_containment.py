@@ -56,9 +56,9 @@ class ContainmentCase(LabCase):
     def enrol(self) -> None:
         self.bed.enrol(f"dev-{self.name}", "--deploy", self.name)
 
-    def release(self, services: dict[str, Any], **options: Any) -> Result:
+    def release(self, services: dict[str, Any], *words: str, **options: Any) -> Result:
         path = self.write("compose.yml", {"services": services})
-        return self.deployer("stack", "deploy", "--resolve-image=never", "-c", path, self.name, **options)
+        return self.deployer("stack", "deploy", "--resolve-image=never", "-c", path, *words, self.name, **options)
 
 
 class Containment(ContainmentCase):
@@ -84,7 +84,6 @@ class Containment(ContainmentCase):
         self.assertEqual(self.deployer("service", "run", web, "--", "sh", "-c", PROBE).text, DEMANDED)
         for option in ("--userns=auto", "--limit-pids=51", "--container-label-add=swarm.egress=any"):
             self.assertIn("an administrator", self.deployer("service", "update", option, web, must_succeed=False).stderr)
-        self.assertEqual(self.deployer("service", "rollback", web, must_succeed=False).status, 1)
         self.assertEqual(self.probe(), DEMANDED)
 
     def test_demands_bind_builds_and_leave_the_owners_of_files(self) -> None:
@@ -154,6 +153,9 @@ class ContainmentElsewhere(ContainmentCase):
         side = WEB | {"command": "sleep 999", "network_mode": "service:web"}
         self.release({"web": WEB, "side": side})
         self.swarmctl("stack", "allow", self.name, *DEMANDS)
+        broken = {"web": CONTAINED, "side": side | LIMITED | {"command": "false"}}
+        self.assertEqual(self.release(broken, "--on-failure=rollback", must_succeed=False).status, 2)
+        self.becomes(lambda: (self.probe(), self.probe("side")), (OPEN, OPEN))
         hook = {"x-pre-deploy": ["sh", "-c", PROBE.replace("$", "$$")]}
         self.assertIn(DEMANDED, self.release({"web": CONTAINED | hook, "side": side | LIMITED}).output)
         self.becomes(lambda: self.probe("side"), DEMANDED)

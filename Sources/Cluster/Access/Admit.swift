@@ -89,7 +89,10 @@ private struct ChangeReview {
             if stored?.spec.name != service.spec.name {
                 found = confinement.refusals(ofName: service.spec.name, "service")
             }
-            if bySpec || stored?.spec != service.spec { found += confinement.refusals(of: service.spec) }
+            if bySpec || stored?.spec != service.spec {
+                let isUndone = stored.map { Demands([confinement.policy]).mayUndo($0, to: service.spec.task) } ?? false
+                found += (isUndone ? confinement.withoutDemands : confinement).refusals(of: service.spec)
+            }
             found += confinement.refusals(ofBindings: service, before: stored?.volumeBindings ?? [])
         case (.network(let network), nil): found = confinement.refusals(of: network.spec)
         case (.network(let network), .network(let stored)?) where network.spec == stored.spec && !stored.spec.isIngress:

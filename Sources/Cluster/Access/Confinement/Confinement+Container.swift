@@ -24,7 +24,7 @@ extension Confinement {
         findings.check(all: container.secrets)
         findings.check(all: container.configs)
         if container.hasHostSettings { checkHost(container.host, &findings) }
-        Demands([policy]).check(spec.task, &findings)
+        if checksDemands { Demands([policy]).check(spec.task, &findings) }
         checkMounts(of: spec, &findings)
         checkNetworks(of: spec.task, &findings)
         checkFiles(of: container, &findings)

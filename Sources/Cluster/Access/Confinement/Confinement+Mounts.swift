@@ -119,7 +119,7 @@ extension Confinement {
             if let service = labels[BackupPolicy.Label.service.rawValue] {
                 checkReference(toService: service, "backup's command", &findings)
                 if let runner = tables.service(named: service)?.spec, service != spec.name, runner.stack == stack,
-                    !mayReach(runner)
+                    !withoutDemands.mayReach(runner)
                 {
                     findings.refuse(
                         "its backup's command would run in \(service), which has more than the stack may use")

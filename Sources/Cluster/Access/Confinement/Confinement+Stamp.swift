@@ -23,7 +23,7 @@ extension Confinement {
         // A confined sidecar would wait for an owner that is not.
         let owner = service.spec.task.networkOwner.flatMap(tables.service(named:))
         if !staysConfined, owner?.spec.task.isConfined == false { return service }
-        let confinement = Confinement(of: stack, in: tables)
+        let confinement = Confinement(of: stack, in: tables).withoutDemands
         let keepsTasks = former?.taskVersion == service.taskVersion
         guard staysConfined || !keepsTasks && confinement.refusals(of: service.spec).isEmpty else { return service }
         var result = service

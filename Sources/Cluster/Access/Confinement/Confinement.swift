@@ -25,11 +25,19 @@ public struct Confinement {
     let tables: ClusterTables
     /// The services of a deployment that is being tried, which writes a sidecar's owner before the sidecar.
     var planned: [ServiceSpec] = []
+    private(set) var checksDemands = true
 
     public init(of stack: String, in tables: ClusterTables) {
         self.stack = stack
         self.tables = tables
         policy = tables.policy(ofStack: stack)
+    }
+
+    /// Judges specs that deployers do not write anew. A demand must take neither confinement nor a rollback from them.
+    var withoutDemands: Confinement {
+        var copy = self
+        copy.checksDemands = false
+        return copy
     }
 
     var isPreview: Bool { tables.stack(named: stack)?.source?.previewOf.isEmpty == false }

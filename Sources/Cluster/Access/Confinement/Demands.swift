@@ -24,6 +24,14 @@ public struct Demands: Hashable, Sendable {
         self.init(names.map { tables.policy(ofStack: $0) })
     }
 
+    /// The update that first meets the demands may break the service, so it can be rolled back.
+    func mayUndo(_ service: Service, to task: TaskSpec) -> Bool {
+        guard service.previousSpec?.task.makesSameTask(as: task) == true else { return false }
+        var findings = Findings("", StackPolicy())
+        check(service.spec.task, &findings)
+        return findings.refusals.isEmpty
+    }
+
     /// The refusals name no exception, so that `stack allow --as-it-runs` never ends a demand.
     func check(_ task: TaskSpec, _ findings: inout Findings) {
         if needsUserNamespace, task.container.userNamespace != .required {

@@ -33,6 +33,28 @@ import Testing
         #expect(Confinement(of: "shop", in: teams.tables).allowancesAsItRuns.isEmpty)
     }
 
+    @Test func onlyTheFirstUpdateThatMeetsThemCanBeUndone() throws {
+        var teams = try demanding()
+        let service = try teams.write(contained)
+        #expect(service.previousSpec != nil)
+        #expect(teams.lifts(TwoTeams.spec()).isEmpty)
+        #expect(teams.lifts(TwoTeams.spec().with { $0.task.container.image = "nginx:2" }).count == 3)
+        try teams.write(contained.with { $0.task.limits.pids = 99 })
+        #expect(teams.lifts(TwoTeams.spec()).count == 3)
+    }
+
+    @Test func anAdministratorsServiceIsStillConfined() throws {
+        var teams = try demanding()
+        let service = try teams.write(TwoTeams.spec("shop", "new"), by: .root)
+        #expect(service.spec.task.isConfined)
+    }
+
+    @Test func aBackupMayNameAServiceThatIsUpdatedLater() throws {
+        var spec = contained.mounting(.named("shop_data", labels: [BackupPolicy.Label.service.rawValue: "shop_web"]))
+        spec.name = "shop_files"
+        #expect(try demanding().lifts(spec).isEmpty)
+    }
+
     @Test func aBuildWithoutAStackGetsTheDemandsOfAll() throws {
         var teams = try demanding()
         var other = StackPolicy()
