@@ -79,6 +79,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
         Piece("shop", f"{SHOP} {PROGRAMS}", 1100, ("client-deps",)),
         Piece("shop/follow", f"{SHOP} {PROGRAMS} FollowedShop", 1100, ("client-deps",)),
+        Piece("shop/contained", f"{SHOP} {PROGRAMS} ContainedShop", 600, ("client-deps",)),
         Piece("shop/kills", f"{SHOP} {PROGRAMS} KilledShop", 1100, ("client-deps",)),
         Piece("shop/teams", f"{SHOP} {PROGRAMS} ShopsOfTeams", 900, ("client-deps",)),
         # It takes the images that the piece `shop` has built.

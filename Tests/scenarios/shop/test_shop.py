@@ -124,6 +124,53 @@ class KilledShop(ShopCase):
 
 
 @slow
+class ContainedShop(ShopCase):
+    """A deployer runs the shop with the edition and under all demands."""
+
+    def sql(self, text: str) -> str:
+        return self.swarmctl("exec", "shop_db", "psql", "-U", "shop", "-Atc", text).text
+
+    def order(self, item: str, expected: str) -> None:
+        eventually(self.page)
+        self.execute("curl", "-fsS", "-d", f"item={item}", f"http://{self.bed.address('n1')}:{self.port}/order")
+        self.becomes(lambda: self.sql("select item from orders where done order by id").split(), expected.split())
+        for key in ("db", "redis", "web.1", "worker", "nginx"):
+            ids = eventually(partial(self.swarmctl, "exec", f"shop_{key}", "cat", "/proc/self/uid_map")).text
+            self.assertNotEqual(ids.split()[1], "0", key)
+        closed = ("curl", "-m", "5", f"http://{self.bed.address('n1')}:{self.port}")
+        self.assertEqual(self.on("outside", *closed, must_succeed=False).status, 7)
+
+    def test_orders_survive_a_drain_and_a_restore(self) -> None:
+        repository = str(self.folder / "repository")
+        self.swarmctl("volume", "repository", "add", repository, RESTIC_PASSWORD="secret")
+        demands = ("--userns", "--pids=4096", "--egress=public")
+        self.swarmctl("stack", "allow", "shop", "--port", self.port, "--backup", repository, *demands)
+        self.bed.enrol("ada", "--deploy", "shop")
+        own = {"userns_mode": "auto"}
+        app, public = own | {"image": "shop/base:1"}, {"x-egress": "public"}
+        port = {"target": 80, "published": self.port, "x-allow": [self.host_address]}
+        services = {"db": own, "redis": own, "worker": app, "web": app | public, "nginx": own | public | {"ports": [port]}}
+        contained = {"x-swarm-edition": 2027, "services": services, "volumes": {"pgdata": {"x-backup": repository}}}
+        files = [SOURCE / "compose.yml", SOURCE / "compose.cluster.yml", self.write("contained.yml", contained)]
+        words = ("stack", "deploy", *(f"--compose-file={file}" for file in files), "shop")
+        self.execute(*self.command_of("ada", "swarmctl", *words), seconds=BUILD_SECONDS)
+        self.order("tea", "tea")
+        self.swarmctl("volume", "backup", "shop_pgdata")
+
+        node = self.tasks("shop_db")[0]["NodeID"]
+        self.swarmctl("node", "drain", node)
+        left = partial(self.bed.get, "/tasks", filters={"node": [node]})
+        self.becomes(lambda: [task for task in left() if task["Status"]["State"] == "running"], [])
+        self.becomes(lambda: [len(self.tasks(f"shop_{key}")) for key in services], [1, 1, 1, 2, 1])
+        self.order("milk", "tea milk")
+
+        self.swarmctl("service", "scale", "shop_db=0")
+        self.swarmctl("volume", "restore", "shop_pgdata")
+        self.swarmctl("service", "scale", "shop_db=1")
+        self.order("honey", "tea honey")
+
+
+@slow
 class ShopsOfTeams(TeamCase):
     budget_seconds, is_in_memory = 450, True
 
