@@ -9,7 +9,7 @@ from harness import IMAGE, LabCase, Result, eventually, slow
 from harness.case import PREFIX
 from harness.forge import Repository
 
-PRIVATE, METADATA = f"{PREFIX}.2", f"{PREFIX}.3"
+PRIVATE, METADATA = f"{PREFIX}.2", f"{PREFIX}.200"
 # Prints whether root is the node's, the limit on processes, and the mocks that answer.
 PROBE = (
     "echo is: $(awk '{print $2 ? \"mapped\" : \"root\"; exit}' /proc/self/uid_map)"
@@ -106,8 +106,8 @@ class ContainmentElsewhere(ContainmentCase):
         cls.forge = cls.start_forge()
 
     def test_defaults_step_back_where_they_do_not_fit(self) -> None:
-        lan = ("--driver=macvlan", "--scope=swarm", "--subnet=10.98.0.0/24", "--opt=parent=eth0")
-        self.swarmctl("network", "create", *lan, "lan")
+        self.swarmctl("network", "create", "--config-only", "--subnet=10.98.0.0/24", "--opt=parent=eth0", "wire")
+        self.swarmctl("network", "create", "--driver=macvlan", "--scope=swarm", "--config-from=wire", "lan")
         idle = WEB | {"command": "sleep 999"}
         services = {
             "web": WEB,

@@ -38,7 +38,7 @@ class SecurityCheck(LabCase):
     def apply_remedy(self, text: str) -> None:
         remedies = [remedy for message, remedy in self.findings().items() if text in message]
         self.assertEqual(len(remedies), 1, f"{text}: {remedies}")
-        for command in remedies[0].partition(": ")[2].split(" && "):
+        for command in remedies[0].rpartition(": ")[2].split(" && "):
             self.swarmctl(*shlex.split(command)[1:])
 
     def test_remedies_end_their_findings(self) -> None:
@@ -55,7 +55,7 @@ class SecurityCheck(LabCase):
             self.apply_remedy(text)
             self.assertNotIn(text, "\n".join(self.findings()))
         for name in [*RISKS, "harmless"]:
-            self.apply_remedy(f"no user namespace, no limit on processes, open metadata service: {name}")
+            self.apply_remedy(f"no limit on processes, open metadata service: {name}")
         self.swarmctl("service", "update", "--detach", "--cap-add=SYS_NICE", "harmless")
         self.apply_remedy("gets no user namespace")
 
