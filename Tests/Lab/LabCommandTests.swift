@@ -40,6 +40,8 @@ import Testing
             #expect(ended.status == 7, "\(signal): \(ended)")
         }
         #expect(try lab.exec("n1", ["sh", "-c", "kill -s TERM $$"]).status == 128 + SIGTERM)
+        let withClosedStreams = ["sh", "-c", #""$@" true >&- 2>&-"#, "sh"] + exec
+        #expect(try Command.run(withClosedStreams).status == 0)
     }
 
     @Test func execStartsInTheCallersDirectory() throws {

@@ -60,8 +60,9 @@ package enum Tool {
         do throws(Errno) {
             let null = try File.open("/dev/null", O_RDONLY)
             let empty = null.number
-            return try ChildProcess.spawn(
-                command: arguments, descriptors: [stdin ?? empty, stdout, stderr], isSessionLeader: newSession)
+            // This process may have been started with closed streams.
+            let streams = [stdin ?? empty, stdout, stderr].map { fcntl($0, F_GETFD) < 0 ? empty : $0 }
+            return try ChildProcess.spawn(command: arguments, descriptors: streams, isSessionLeader: newSession)
         } catch {
             throw Failure(
                 .internal, "cannot run \(arguments[0]): \(errorText(error.rawValue)); is it installed? (make deps)")
