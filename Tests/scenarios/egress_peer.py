@@ -22,6 +22,13 @@ def open_socket(place: str) -> tuple[socket.socket, tuple[str, int]]:
     return own, (host.strip("[]"), int(port))
 
 
+def name_answer(query: bytes) -> bytes:
+    """A DNS response with the address 198.51.100.7."""
+    question = query[12 : query.index(0, 12) + 5]
+    record = bytes.fromhex("c00c 0001 0001 00000000 0004") + socket.inet_aton("198.51.100.7")
+    return query[:2] + bytes.fromhex("8180 0001 0001 0000 0000") + question + record
+
+
 def serve(places: list[str]) -> None:
     sockets = dict(map(open_socket, places))
     for own, address in sockets.items():
@@ -37,7 +44,8 @@ def serve(places: list[str]) -> None:
         for own in select.select(sockets, [], [])[0]:
             with contextlib.suppress(OSError):
                 if own.type == socket.SOCK_DGRAM:
-                    own.sendto(b"open", own.recvfrom(10)[1])
+                    request, client = own.recvfrom(512)
+                    own.sendto(b"open" if request == b"?" else name_answer(request), client)
                 else:
                     with own.accept()[0] as connection:
                         connection.send(b"open")
@@ -51,7 +59,7 @@ def ask(place: str) -> str:
         if own.type == socket.SOCK_DGRAM:
             own.send(b"?")
         return own.recv(10).decode() or "ended"
-    except ConnectionRefusedError:
+    except (ConnectionRefusedError, ConnectionResetError):
         return "refused"
     except TimeoutError:
         return "silent"

@@ -175,6 +175,14 @@ class EgressInUse(GuardCase):
         run = ("run", "--rm", "--label", "swarm.egress=public", IMAGE)
         self.becomes(lambda: self.swarmctl(*run, *get, "http://203.0.113.11/").text, "hello")
 
+    def test_only_none_keeps_names_inside(self) -> None:
+        self.on("outside", PYTHON, self.peer, "serve", f"{PREFIX}.2:53/udp")
+        self.on("n1", PYTHON, self.peer, "serve", "127.0.0.53:53/udp")
+        for server in ((), ("--dns=127.0.0.53",)):
+            for rule, answer in (("public", "198.51.100.7"), ("none", "NXDOMAIN")):
+                run = ("run", "--rm", f"--label=swarm.egress={rule}", *server, IMAGE)
+                self.assertIn(answer, self.swarmctl(*run, "nslookup", "-type=a", "far.test", must_succeed=False).output)
+
     def test_plain_containers(self) -> None:
         run = ("run", *(f"--volume={mount}" for mount in self.mounts))
         ask = (IMAGE, *PEER, "ask", DATABASE, "198.51.100.7:90")
@@ -184,7 +192,9 @@ class EgressInUse(GuardCase):
         self.assertIn(f"n1 {self.name} {DATABASE}/tcp", self.refusals())
         ports = (f"--publish={PREFIX}.11:{self.port}:90", f"--publish=[2001:db8:1::11]:{self.port}:90")
         label = f"--label=swarm.allow.90={','.join(FRIENDS)}"
-        self.swarmctl(*run, "-d", *ports, label, IMAGE, *self.service()["command"])
+        server = self.swarmctl(*run, "-d", *ports, label, IMAGE, *self.service()["command"]).text
+        self.swarmctl("commit", server, "copy:1")
+        self.swarmctl("run", "--rm", "--network=host", "copy:1", "true")
         self.becomes(lambda: self.visit(FRIENDS, self.port), "open open")
         self.assertEqual(self.visit(STRANGERS, self.port), "refused refused")
 
@@ -275,8 +285,27 @@ class EgressAndDaemons(GuardCase):
         self.on("n1", "nft", "delete", "table", "inet", "swarm_guard")
         self.becomes(lambda: "swarm_guard" in repairs(), True)
         check()
+        self.kill("n1")
+        self.on("n1", "nft", "delete", "table", "inet", "swarm_guard")
+        self.assertNotIn("open", self.visit(STRANGERS, self.port))
+        self.on("n1", "nft", "flush", "ruleset")
+        self.assertNotIn("open", self.visit(STRANGERS, self.port))
+        self.start("n1")
+        check()
+        self.bed.wait_for_nodes()
         self.swarmctl("stack", "rm", self.name)
         self.becomes(lambda: "swarm_guard" in self.on("n1", "nft", "list", "tables").text, False)
+
+    def test_public_closes_the_other_nodes(self) -> None:
+        other = "203.0.113.12"
+        self.on("n1", "ip", "route", "add", other, "via", self.bed.address("n2"))
+        self.on("n2", PYTHON, self.peer, "serve", f"{other}:90")
+        self.swarmctl("leave", node="n2")
+        self.deploy({"services": {"app": self.service("public")}})
+        self.assertEqual(self.ask("app", f"{other}:90"), "open")
+        token = self.bed.get("/swarm")["JoinTokens"]["Worker"]
+        self.swarmctl("join", "--advertise-addr", other, "--token", token, f"{PREFIX}.11:2377", node="n2")
+        self.becomes(lambda: self.ask("app", f"{other}:90"), "refused")
 
 
 @slow

@@ -418,9 +418,10 @@ extension NodeNetwork {
 
 extension ServedContainer {
     fileprivate init(_ local: LocalTask, search: [String]) {
-        let asked = local.task.spec.container.dns.nameservers
-        // Forwarded names would be a way out.
-        let usesHosts = asked.isEmpty && local.task.spec.container.egress != EgressRule(.nothing)
+        // Forwarded names would be a way out. Queries to the node's own servers do not pass the container's rules.
+        let isClosed = local.task.spec.container.egress == EgressRule(.nothing)
+        let asked = local.task.spec.container.dns.nameservers.filter { !isClosed || !Underlay.isOwn($0) }
+        let usesHosts = asked.isEmpty && !isClosed
         self.init(
             task: local.task.id, networks: local.task.networks.map(\.network), upstreams: usesHosts ? nil : asked,
             search: search)

@@ -306,7 +306,9 @@ enum Rulesets {
         if !locals.isEmpty {
             rules.append("prerouting iifname \(uplink) \(family) daddr != \(family.node) accept")
         }
-        rules += ports.targetTexts.map { "prerouting iifname \(uplink) \($0)" }
+        rules += (ClientFilter.refusalsOfUnchecked(ports) + ports.targetTexts).map {
+            "prerouting iifname \(uplink) \($0)"
+        }
         rules += [
             "forward ct state established,related accept", "forward ct status dnat accept",
             // An invalid packet would leave untranslated, which is useless and reveals a container's address.

@@ -13,7 +13,9 @@ extension Docker.ContainerCreate {
         config.WorkingDir = config.WorkingDir.flatMap { $0.isEmpty ? nil : $0 } ?? image.workingDirectory
         config.StopSignal =
             config.StopSignal.flatMap { $0.isEmpty ? nil : $0 } ?? (image.stopSignal.isEmpty ? nil : image.stopSignal)
-        config.Labels = image.labels.merging(config.Labels ?? [:]) { $1 }
+        // A committed image has the guards of its container, which were meant for other networks and ports.
+        let inherited = image.labels.filter { !ClusterModel.ContainerSpec.isGuard($0) }
+        config.Labels = inherited.merging(config.Labels ?? [:]) { $1 }
         for port in image.exposedPorts { config.ExposedPorts = (config.ExposedPorts ?? [:]).adding(port) }
         // The runtime's own mounts confine the container, so an image must not replace them.
         for target in image.volumes where target.hasPrefix("/") && !ContainerPlan.isOfRuntime(target.pathNames) {

@@ -7,6 +7,20 @@ struct ClientFilter: Hashable, Sendable {
     /// A port without a list has an entry only as an exception from the list of a port with its number.
     var ports: [BoundPort: [AddressBlock]?] = [:]
 
+    /// The table gives new connections this TTL, which no forwarded packet has (RFC 5082). The node's namespace demands
+    /// it, because the relays outlive a reload of the host's firewall, which may remove the table.
+    private static let checkedTTL = 255
+
+    /// The rules for the node's namespace, before its DNAT.
+    static func refusalsOfUnchecked(_ table: PortTable) -> [String] {
+        PortProtocol.allCases.compactMap { kind -> String? in
+            let numbers = table.ports.filter { $0.clients != nil && $0.protocol == kind }.map { "\($0.innerPort)" }
+            if numbers.isEmpty { return nil }
+            let verdict = kind == .tcp ? "reject with tcp reset" : "reject"
+            return "\(kind.word) dport \(Rulesets.set(numbers)) ip ttl != \(checkedTTL) \(verdict)"
+        }
+    }
+
     init() {}
 
     init(_ table: PortTable) {
@@ -50,7 +64,9 @@ struct ClientFilter: Hashable, Sendable {
             rules += (["iifname \"lo\"", "ct direction reply"] + list).map { "list\(index) \($0) accept" }
             rules.append("list\(index) \(RefusedTraffic.verdict)")
         }
+        rules.append("postrouting ip daddr \(NetworkLimits.nodeAddress) ct state new ip ttl set \(Self.checkedTTL)")
         let hooks = [
+            ("postrouting", "{ type filter hook postrouting priority filter; policy accept; }"),
             ("prerouting", "{ type filter hook prerouting priority dstnat - 10; policy accept; }"),
             ("input", "{ type filter hook input priority filter - 1; policy accept; }"),
         ]

@@ -38,7 +38,8 @@ extension KernelNetwork {
             return []
         } catch {
             let fault =
-                "x-egress cannot be enforced: \(error); the kernel needs CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET"
+                "x-egress, which an edition also sets, cannot be enforced: \(error); use a kernel with "
+                + "CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET, or write x-egress: any"
             guards.withLock { $0.fault = fault }
             let barred = Set(desired.endpoints.filter { desired.egress.sources[$0.link] != nil }.map(\.task))
             if let attaching, barred.contains(attaching) { throw Failure(.failedPrecondition, fault) }
