@@ -2,6 +2,7 @@
 """Checks the documents. It fails when
 - a link, or a page that any file names by its path, leads to no file or heading;
 - a page is outside the manual's folders, or missing from its index or from git;
+- a page has a marker of a merge conflict;
 - the troubleshooting page quotes a message that the programs do not have;
 - the reference lacks a key of Compose or an option of swarmd."""
 import functools
@@ -49,6 +50,8 @@ tracked = subprocess.run(listing[:3], cwd=root, capture_output=True, text=True, 
 indexed = set()
 for name in pages:
     page = root / name
+    if re.search(r"^(<{7} |={7}$|>{7} )", page.read_text(), flags=re.M):
+        faults.append(f"{name}: it has a marker of a merge conflict")
     for target in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", text_of(page))):
         if re.match(r"[a-z]+:", target):
             continue
@@ -86,7 +89,8 @@ for message in messages:
         faults.append(f"{TROUBLESHOOTING}: no program has the message `{message}`")
 
 keys = (root / "Sources/CLI/Compose/KnownKeys.swift").read_text()
-keys = re.findall(r'"(\w+)"', re.search(r"let otherSettings = \[(.*?)\]", keys, flags=re.S).group(1))
+lists = [re.search(rf"let {name} = \[(.*?)\]", keys, flags=re.S).group(1) for name in ("otherSettings", "extensions")]
+keys = re.findall(r'"([\w-]+)"', "".join(lists))
 settings = (root / "Sources/Wire/DockerSchema/Conversion/ContainerSettings.swift").read_text()
 keys += re.findall(r'\.init\("(\w+)"', settings)
 compose = (root / "docs/reference/compose.md").read_text()
