@@ -212,6 +212,17 @@ class EgressInUse(GuardCase):
             result = self.swarmctl(*command.split(), IMAGE, "true", must_succeed=False)
             self.assertEqual((result.status != 0, message in result.stderr), (True, True), result)
 
+    def test_misplaced_rules_are_named(self) -> None:
+        rule, db = {"x-egress": "public"}, {"image": IMAGE}
+        for file, hint in (
+            ({"services": {"db": db}} | rule, "belongs to each service"),
+            ({"services": {"db": db}, "networks": {"default": rule}}, "belongs to each service"),
+            ({"services": {"db": db | rule}, "networks": {"default": {"internal": True}}}, "does not open internal"),
+        ):
+            self.assertIn(hint, self.swarmctl("stack", "config", "-c", self.write("a.yml", file)).stderr)
+        template = self.write("a.yml", {"services": {"db": db | rule}} | rule)
+        self.assertEqual(self.swarmctl("stack", "config", "-c", template).stderr, "")
+
     def test_an_override_file_keeps_the_list(self) -> None:
         later = self.write("later.yml", {"services": {"db": {"ports": [f"{self.port}:90"]}}})
         self.deploy({"services": {"db": self.service(ports=[self.published()])}}, "-c", later)

@@ -46,6 +46,7 @@ struct StackReader {
     mutating func read(_ root: Field) throws(ComposeError) -> StackPlan {
         let edition = try Edition.stated(in: root)
         try diagnostics.misspeltExtensions(atTopOf: root)
+        diagnostics.ineffectiveEgress(in: root)
         for section in try root.members() {
             switch section.key {
             case "version", "name", "services", "x-http", Self.shippingKey, Edition.key: break

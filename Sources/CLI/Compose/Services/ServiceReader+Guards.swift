@@ -48,6 +48,29 @@ extension ServiceReader {
     }
 }
 
+extension Diagnostics {
+    /// Names each `x-egress` that has no effect where it stands.
+    mutating func ineffectiveEgress(in root: Field) {
+        let services: [Field] = (try? root["services"]?.members()) ?? []
+        var places: [Field] = (try? root["networks"]?.members()) ?? []
+        // At the top it may be a template for the services.
+        if services.allSatisfy({ $0["x-egress"] == nil }) { places.append(root) }
+        for field in places.compactMap({ $0["x-egress"] }) {
+            misspelt(field, advice: ": it belongs to each service", cause: .hint)
+        }
+        let closed = InternalServices(in: root.element, withKey: true)
+        let opened = Set(closed.opened)
+        for service in closed.services where !opened.contains(service.key) {
+            guard let field = service["x-egress"], let rule = try? EgressRule(parsing: field.guardList()),
+                rule.reach == .internet || !rule.destinations.isEmpty
+            else { continue }
+            warn(
+                "\(field.path) does not open internal networks: add one that is not internal", at: field.keyPlace,
+                cause: .hint)
+        }
+    }
+}
+
 extension Field {
     /// An empty value, as from an unset variable, is an error, because it must not open anything.
     fileprivate func guardList() throws(ComposeError) -> String {
@@ -60,10 +83,12 @@ extension Field {
 /// The services that are only in internal networks and state no way out. A host name or a published port adds the
 /// ingress network, which has one.
 struct InternalServices {
-    private let services: [Field]
+    fileprivate let services: [Field]
 
     /// Skips invalid settings, which the stack's reader refuses.
-    init(in root: Element) {
+    ///
+    /// - Parameter withKey: selects those with `x-egress` instead.
+    init(in root: Element, withKey: Bool = false) {
         let file = Field(root: root)
         let networks: [Field] = (try? file["networks"]?.members()) ?? []
         let closed = Set(
@@ -74,7 +99,7 @@ struct InternalServices {
         let all: [Field] = closed.isEmpty ? [] : (try? file["services"]?.members()) ?? []
         services = all.filter { service in
             let labels: [String: String] = (try? service["labels"]?.labels()) ?? [:]
-            guard service.element.isMap, service["x-egress"] == nil, labels[EgressRule.label] == nil,
+            guard service.element.isMap, (service["x-egress"] != nil) == withKey, labels[EgressRule.label] == nil,
                 service.written("network_mode") == nil
             else { return false }
             let field = service["networks"]

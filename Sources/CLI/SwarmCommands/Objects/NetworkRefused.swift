@@ -10,7 +10,7 @@ struct NetworkRefused: EngineCommand {
         commandName: "refused", abstract: "List the connections that x-egress and x-allow have refused",
         discussion: """
             Shows the last hour, newest first: of all nodes on a manager, and otherwise of this node. The exit code is 1 \
-            if a node does not answer.
+            if a node does not answer. Only administrators can use it.
 
             EXAMPLE: swarmctl network refused
             """)
