@@ -214,13 +214,13 @@ class UserNamespacesWithData(NamespaceCase):
 
         def check_copy() -> None:
             """Two nodes have the table's file, with the owner that the container sees."""
-            found = self.execute("find", "-L", *folders, "-path", f"*/{table}", "-printf", "%U ").text.split()
+            find = ("find", "/var/lib/swarm/", "-path", f"*/{table}", "-printf", "%U", "-quit")
+            found = [owner for node in self.nodes if (owner := self.on(node, *find).text)]
             self.assertGreater(len(found), 1)
             self.assertEqual(set(found), {"999"})
 
         sql("CREATE TABLE orders AS SELECT 'teapot' AS item")
         table = sql("SELECT pg_relation_filepath('orders')")
-        folders = [self.bed.get("/info", node)["DockerRootDir"] for node in self.nodes]
         eventually(check_copy)
         node = self.tasks(service)[0]["NodeID"]
         self.swarmctl("node", "drain", node)
