@@ -55,7 +55,7 @@ class UserNamespaces(NamespaceCase):
         )
         root, pid = self.root(self.name), self.bed.get(f"/containers/{self.name}/json")["State"]["Pid"]
         self.assertEqual(self.on("n1", "grep", "^Uid", f"/proc/{pid}/status").text.split()[1:], [str(root)] * 4)
-        other = self.swarmctl("run", "--rm", "--userns=auto", IMAGE, *MAP).text.split()[1]
+        other = self.swarmctl("run", "--rm", "--label=swarm.userns=auto", IMAGE, *MAP).text.split()[1]
         self.assertEqual(len({0, root, int(other)}), 3)
         owners = "stat -c %u:%g / . /bin/busybox /etc/hosts /dev/null /dev/shm /image /image/www /own"
         self.assertEqual(self.shell(self.name, owners), "0:0 " * 8 + "7:8")
@@ -124,7 +124,7 @@ class UserNamespaces(NamespaceCase):
     def test_service_that_does_not_fit(self) -> None:
         refused = self.deploy(self.file(userns_mode="required", privileged=True), must_succeed=False)
         self.assertEqual(refused.status, 1)
-        self.assertIn("cannot have one: it is privileged", refused.stderr)
+        self.assertRegex(refused.stderr, "(?s)nothing was deployed.*cannot have one: it is privileged")
         self.assertIn(WITHOUT + "it is privileged", self.deploy(self.file(userns_mode="auto", privileged=True)).output)
         self.assertEqual(self.root(self.app), 0)
         update = ("service", "update", f"{self.name}_app")

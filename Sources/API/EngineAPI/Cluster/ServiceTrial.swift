@@ -82,6 +82,7 @@ struct ServiceTrial {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
             _ = ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+            _ = try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
             try api.refuseGuesses(inRoutesOf: spec, tables)
             try expectRepositories(of: spec)
             try expectSecrets(ofRoutes: spec)

@@ -13,8 +13,14 @@ extension Docker.ContainerCreate {
         config.WorkingDir = config.WorkingDir.flatMap { $0.isEmpty ? nil : $0 } ?? image.workingDirectory
         config.StopSignal =
             config.StopSignal.flatMap { $0.isEmpty ? nil : $0 } ?? (image.stopSignal.isEmpty ? nil : image.stopSignal)
+        // Docker's client refuses `--userns auto`.
+        if let mode = config.Labels?[UserNamespace.label], (HostConfig?.UsernsMode ?? "").isEmpty {
+            var host = HostConfig ?? Docker.HostConfig()
+            host.UsernsMode = mode
+            HostConfig = host
+        }
         // A committed image has the guards of its container, which were meant for other networks and ports.
-        let inherited = image.labels.filter { !ClusterModel.ContainerSpec.isGuard($0) }
+        let inherited = image.labels.filter { !ClusterModel.ContainerSpec.isGuard($0) && $0.key != UserNamespace.label }
         config.Labels = inherited.merging(config.Labels ?? [:]) { $1 }
         for port in image.exposedPorts { config.ExposedPorts = (config.ExposedPorts ?? [:]).adding(port) }
         // The runtime's own mounts confine the container, so an image must not replace them.
