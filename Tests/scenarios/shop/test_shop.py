@@ -155,7 +155,7 @@ class ContainedShop(ShopCase):
         words = ("stack", "deploy", *(f"--compose-file={file}" for file in files), "shop")
         self.execute(*self.command_of("ada", "swarmctl", *words), seconds=BUILD_SECONDS)
         self.order("tea", "tea")
-        self.swarmctl("volume", "backup", "shop_pgdata")
+        backup = self.swarmctl("volume", "backup", "shop_pgdata").text.split()[-1]
 
         node = self.tasks("shop_db")[0]["NodeID"]
         self.swarmctl("node", "drain", node)
@@ -165,7 +165,7 @@ class ContainedShop(ShopCase):
         self.order("milk", "tea milk")
 
         self.swarmctl("service", "scale", "shop_db=0")
-        self.swarmctl("volume", "restore", "shop_pgdata")
+        self.swarmctl("volume", "restore", "--at", backup, "shop_pgdata")
         self.swarmctl("service", "scale", "shop_db=1")
         self.order("honey", "tea honey")
 
