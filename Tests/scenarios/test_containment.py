@@ -12,7 +12,7 @@ from harness.forge import Repository
 PRIVATE, METADATA = f"{PREFIX}.2", f"{PREFIX}.200"
 # Prints whether root is the node's, the limit on processes, and the mocks that answer.
 PROBE = (
-    "echo is: $(awk '{print $2 ? \"mapped\" : \"root\"; exit}' /proc/self/uid_map)"
+    'echo is: $(awk \'{print $2 ? "mapped" : "root"; exit}\' /proc/self/uid_map)'
     " $(cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null)"
     f" $(wget -qO- {PRIVATE}:90/private 2>/dev/null) $(wget -qO- {METADATA}:90/metadata 2>/dev/null) ."
 )
@@ -83,7 +83,9 @@ class Containment(ContainmentCase):
         self.release({"web": CONTAINED})
         self.assertEqual(self.deployer("service", "run", web, "--", "sh", "-c", PROBE).text, DEMANDED)
         for option in ("--userns=auto", "--limit-pids=51", "--container-label-add=swarm.egress=any"):
-            self.assertIn("an administrator", self.deployer("service", "update", option, web, must_succeed=False).stderr)
+            self.assertIn(
+                "an administrator", self.deployer("service", "update", option, web, must_succeed=False).stderr
+            )
         self.assertEqual(self.probe(), DEMANDED)
 
     def test_demands_bind_builds_and_leave_the_owners_of_files(self) -> None:
@@ -159,13 +161,21 @@ class ContainmentElsewhere(ContainmentCase):
         hook = {"x-pre-deploy": ["sh", "-c", PROBE.replace("$", "$$")]}
         self.assertIn(DEMANDED, self.release({"web": CONTAINED | hook, "side": side | LIMITED}).output)
         self.becomes(lambda: self.probe("side"), DEMANDED)
+        self.deployer("stack", "rollback", self.name)
+        self.becomes(self.probe, OPEN)
+
+    def test_repeated_option_makes_one_rule(self) -> None:
+        listed = self.swarmctl("stack", "allow", self.name, "--egress=public", f"--egress={PRIVATE}:90")
+        self.assertIn(f"public,{PRIVATE}:90", listed.stdout)
 
     def test_demands_bind_dockers_client_until_they_are_removed(self) -> None:
         self.enrol()
         self.swarmctl("stack", "allow", self.name, *DEMANDS)
         self.assertIn("an administrator", self.release({"web": WEB}, client="docker", must_succeed=False).stderr)
         labels = ["swarm.userns=required", "swarm.egress=public"]
-        self.release({"web": WEB | {"labels": labels, "deploy": {"resources": {"limits": {"pids": 50}}}}}, client="docker")
+        self.release(
+            {"web": WEB | {"labels": labels, "deploy": {"resources": {"limits": {"pids": 50}}}}}, client="docker"
+        )
         self.becomes(self.probe, DEMANDED)
         self.write("app/Dockerfile", f"FROM {IMAGE}\nRUN {PROBE}\n")
         self.assertIn(DEMANDED, self.deployer("buildx", "build", "app", client="docker").output)
@@ -176,7 +186,9 @@ class ContainmentElsewhere(ContainmentCase):
     def test_demands_bind_commits_and_their_builds(self) -> None:
         def commit(web: dict[str, Any]) -> str:
             file = {"services": {"web": web | {"image": None, "build": "."}}}
-            return repository.commit({"compose.yml": json.dumps(file), "Dockerfile": f"FROM {IMAGE}\nRUN {PROBE} >/built"})
+            return repository.commit(
+                {"compose.yml": json.dumps(file), "Dockerfile": f"FROM {IMAGE}\nRUN {PROBE} >/built"}
+            )
 
         repository = Repository(self.forge.folder / self.name)
         self.swarmctl("stack", "allow", self.name, *DEMANDS)

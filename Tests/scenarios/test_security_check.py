@@ -64,7 +64,7 @@ class SecurityCheck(LabCase):
         top = {"driver_opts": {"type": "none", "o": "bind", "device": "/"}}
         rest = {"configs": {"page": {"content": "text"}}, "volumes": {"data": None, "top": top}}
         self.deploy({"services": {"web": plain | risky}} | rest, stack="shop")
-        self.assertEqual(sum("compose file of shop" in remedy for remedy in self.findings().values()), 4)
+        self.assertEqual(sum("compose file of shop" in remedy for remedy in self.findings().values()), 5)
         self.deploy({"services": {"web": plain}} | rest, "--allow-loss", stack="shop")
 
         self.swarmctl("user", "update", "ada", "--deploy-add=shop")

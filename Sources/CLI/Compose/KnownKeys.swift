@@ -9,6 +9,7 @@ enum KnownKeys {
         let keys = keys(below: parent(of: field.shape)) ?? []
         guard !keys.contains(field.key) else { return "" }
         if keys == service, nested["deploy"]?.contains(field.key) == true { return "; it belongs below deploy" }
+        if keys == service, field.key == "userns" { return "; did you mean userns_mode?" }
         var near = Misspelling.near(field.key, among: keys)
         if near.isEmpty { near = meanings(of: field.key, among: keys == service ? ofService : keys) }
         return near.count == 1 ? "; did you mean \(near[0])?" : ""

@@ -149,7 +149,13 @@ class ContainedShop(ShopCase):
         own = {"userns_mode": "auto"}
         app, public = own | {"image": "shop/base:1"}, {"x-egress": "public"}
         port = {"target": 80, "published": self.port, "x-allow": [self.host_address]}
-        services = {"db": own, "redis": own, "worker": app, "web": app | public, "nginx": own | public | {"ports": [port]}}
+        services = {
+            "db": own,
+            "redis": own,
+            "worker": app,
+            "web": app | public,
+            "nginx": own | public | {"ports": [port]},
+        }
         contained = {"x-swarm-edition": 2027, "services": services, "volumes": {"pgdata": {"x-backup": repository}}}
         files = [SOURCE / "compose.yml", SOURCE / "compose.cluster.yml", self.write("contained.yml", contained)]
         words = ("stack", "deploy", *(f"--compose-file={file}" for file in files), "shop")

@@ -105,7 +105,7 @@ extension ServiceReader {
         case ("cgroup", "host"): stack.diagnostics.unsupported(field, advice: ": each container has one of its own")
         case ("userns_mode", _) where UserNamespace(rawValue: mode) != nil: break
         case ("userns_mode", _):
-            dropProtection("\(field.path) \(mode) is not supported", field)
+            dropProtection("\(field.path) \(mode) is not \(UserNamespace.choices)", field)
             stack.diagnostics.unsupported(field, advice: ": use \(UserNamespace.choices)")
         case ("network_mode", _) where service.sidecarMode != nil:
             uses = [NetworkUse(network: PredefinedNetwork.loopback.rawValue, aliases: [])]

@@ -126,8 +126,9 @@ struct AllowanceOptions: ParsableArguments {
     var memory: String?
     @Flag(help: "Demand a user namespace for each task and build step") var userns = false
     @Option(help: help("The most processes of each task and build step", "count")) var pids: String?
-    @Option(help: help("The most that tasks and build steps may reach, written like x-egress", "rule"))
-    var egress: String?
+    @Option(
+        help: help("The most that tasks and build steps may reach, like x-egress; replaces the former rule", "rule"))
+    var egress: [String] = []
 
     func allowances() throws -> [Allowance] {
         try Allowance.Kind.allCases.flatMap { kind in
@@ -165,7 +166,7 @@ struct AllowanceOptions: ParsableArguments {
         case .memory: memory.map { [$0] } ?? []
         case .userns: userns ? [""] : []
         case .pids: pids.map { [$0] } ?? []
-        case .egress: egress.map { [$0] } ?? []
+        case .egress: egress.isEmpty ? [] : [egress.joined(separator: ",")]
         }
     }
 }

@@ -8,6 +8,7 @@ import Testing
     static let misspelt: [(String, String)] = [
         (webFile("enviroment: {A: b}"), "did you mean environment?"),
         (webFile("enviroment:"), "did you mean environment?"),
+        (webFile("userns: auto"), "did you mean userns_mode?"),
         (webFile("replicas: 2"), "it belongs below deploy"),
         (webFile("deploy: {update_config: {oder: start-first}}"), "did you mean order?"),
         (webFile("ports: [{target: 80, publised: 80}]"), "did you mean published?"),
