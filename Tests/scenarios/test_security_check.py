@@ -54,8 +54,8 @@ class SecurityCheck(LabCase):
         for text in [*services, "user ada", "ingress", "AppArmor", "not locked"]:
             self.apply_remedy(text)
             self.assertNotIn(text, "\n".join(self.findings()))
-        for name in [*RISKS, "harmless"]:
-            self.apply_remedy(f"no limit on processes, open metadata service: {name}")
+        self.swarmctl("service", "rm", *RISKS)
+        self.apply_remedy("no user namespace, no limit on processes, open metadata service: harmless")
         self.swarmctl("service", "update", "--detach", "--cap-add=SYS_NICE", "harmless")
         self.apply_remedy("gets no user namespace")
 
