@@ -167,7 +167,10 @@ extension YAMLReader {
                 name == "x-http" && ReplacedProxy(rawValue: value.text ?? "") != nil
                 || name == StackReader.shippingKey && value.text != nil || name == Edition.key
             let isOwn = depth == 0 && name.hasPrefix("x-") && !isSetting
-            if isOwn, value.text == nil || KnownKeys.meanings(of: name, among: KnownKeys.ofFile).isEmpty { continue }
+            let isMisplaced = name == "x-egress" && value.anchor == nil
+            if isOwn, !isMisplaced, value.text == nil || KnownKeys.meanings(of: name, among: KnownKeys.ofFile).isEmpty {
+                continue
+            }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces && !isOwn)
             let entry = Element.Entry(key: name, keyPlace: place(key.mark), value: child)
             try budget.spend(on: entry, variables)
