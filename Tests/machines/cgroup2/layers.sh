@@ -78,7 +78,9 @@ same "a container has one, and its files have their owners" "1048576 4321 0 0 0"
     echo more >>/etc/upper; touch /bound/own; chown 7 /bound/own; read -r _ _ count </proc/1/uid_map
     echo $count $(cat /proc/sys/kernel/msgmax; stat -c %u /etc/upper /image/bin /bound/copied)' 2>&1)"
 same "the node sees the same owners" "0 7" "$(stat -c %u /var/lib/swarm/bound/* | xargs)"
-contains "a bind on tmpfs runs without one" "$(swarmctl run --rm --userns auto -v /run/upper:/far $box true 2>&1)" \
+mkdir /memory
+mount -t tmpfs none /memory
+contains "a bind on tmpfs runs without one" "$(swarmctl run --rm --userns auto -v /memory:/far $box true 2>&1)" \
     "runs without a user namespace: the node cannot map the owners of /far"
 same "that container is removed" "" "$(request DELETE "/containers/mapped?force=1")"
 
