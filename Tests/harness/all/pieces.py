@@ -84,7 +84,6 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("shop/teams", f"{SHOP} {PROGRAMS} ShopsOfTeams", 900, ("client-deps",)),
         # It takes the images that the piece `shop` has built.
         Piece("shop/migration", f"Tests/peers/migration/migration.py {PROGRAMS} shop", 600, ("bench-deps",)),
-        Piece("teams", f"Tests/scenarios/run.py {PROGRAMS} --all RealFilesOfTeams", 300),
         *apps(root),
         Piece("apparmor", f"PROGRAMS={PROGRAMS} Tests/machines/apparmor/apparmor.sh", 400),
         Piece("kubernetes", kubernetes, 400, ("kubernetes-deps",)),

@@ -10,6 +10,8 @@ from pieces import PROGRAMS, all_pieces
 ROOT = Path(__file__).resolve().parents[3]
 # The last three run parts of `make test`.
 WITHOUT_OWN_TESTS = {"test-deps", "test-all", "test-one", "test-core", "test-cgroup2"}
+# The pieces `tests/lab-*` run all of these, also the slow ones.
+NAMED_SCENARIOS = re.compile(rf"Tests/scenarios/run.py {PROGRAMS}( --all)?( \w+)+$")
 
 
 class PiecesTests(unittest.TestCase):
@@ -27,6 +29,7 @@ class PiecesTests(unittest.TestCase):
             for target, recipe in rules
             if target not in WITHOUT_OWN_TESTS
             for line in recipe.replace("$(RELEASE)", PROGRAMS).splitlines()
+            if not NAMED_SCENARIOS.search(line)
             for words in [{word for word in line.lstrip("\t@").split() if "$(" not in word}]
             if not any(words and words <= set(piece.command.split()) for piece in self.pieces)
         ]
@@ -38,6 +41,9 @@ class PiecesTests(unittest.TestCase):
         for command in ("Tests/new.py", "Tests/scenarios/shop/shop.sh $(RELEASE) Tests/new.py", "$(NEW)"):
             rule = f"test-new: build\n\t@Tests/machines/power/power.sh\n\t@{command}\n"
             self.assertEqual(self.left_out(rule), ["test-new"])
+
+    def test_no_piece_repeats_a_scenario(self) -> None:
+        self.assertEqual([piece.name for piece in self.pieces if NAMED_SCENARIOS.search(piece.command)], [])
 
     def test_pieces_name_what_exists(self) -> None:
         for piece in self.pieces:
