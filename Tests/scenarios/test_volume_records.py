@@ -217,3 +217,18 @@ class RecordsAfterRestore(RecordCase):
         self.await_wait("plain")
         self.swarmctl("volume", "use", "plain", "--empty")
         self.await_starts("plain", 1)
+
+
+@slow
+class LeavingAfterMove(RecordCase):
+    def test_leave_names_only_the_volume_that_has_not_moved(self) -> None:
+        # Only the first task becomes healthy, so the move keeps the old volume.
+        check = ("--health-cmd", "test $(wc -l </data/log) = 1")
+        timing = ("--health-interval", "1s", "--health-start-period", "10m")
+        self.create_on_worker({"moved": (*check, *timing), "kept": ()})
+        self.swarmctl("volume", "move", "-d", "moved", "n1")
+        self.becomes(
+            lambda: list(self.bed.get("/volumes/moved", "n2").get("Status") or {}),
+            ["Moved"],
+        )
+        self.assertIn("with this node: kept. ", self.swarmctl("leave", node="n2").stderr)

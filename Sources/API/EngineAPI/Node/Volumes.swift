@@ -44,6 +44,11 @@ extension VolumeRecord {
         status?["DataTime"] = copy.dataTime.map { .string($0.rfc3339) }
     }
 
+    /// Shows clients that a move has left this volume behind.
+    public mutating func markAsMoved() {
+        status = ["Moved": .string("another node has this volume's data now; containers cannot use it here")]
+    }
+
     private static let copyLabel = "swarm.volume.copy"
 
     /// The former name of a volume that was kept aside.

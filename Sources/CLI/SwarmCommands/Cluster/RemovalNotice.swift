@@ -31,6 +31,7 @@ enum RemovalNotice {
         let mounted = Set(tasks.flatMap(\.Mounts).compactMap(\.Name))
         let names = list.Volumes.filter { volume in
             guard volume.Driver == "local", volume.Options?.isEmpty != false else { return false }
+            if volume.Status?.keys.contains("Moved") == true { return false }
             return mounted.contains(volume.Name) || volume.Labels?["swarm.volume.aside-of"] != nil
                 || volume.Labels?["swarm.volume.copy"] == "complete"
         }.map(\.Name).sorted()

@@ -37,6 +37,7 @@ struct VolumeAdapter: VolumePort {
             name: volume.name, definition: volume.definition, mountpoint: volume.mountpoint, created: volume.created,
             scope: volume.scope.rawValue, status: volume.status, users: volumes.holders(of: volume.name),
             isAwaited: volumes.isAwaited(volume), wasUsedByTask: reported?.usedBy.isEmpty == false)
+        if volumes.hasMovedAway(volume.name) { record.markAsMoved() }
         if let copy = reported?.copy { record.mark(as: copy) }
         return record
     }

@@ -34,6 +34,13 @@ extension NodeVolumes {
         }
     }
 
+    /// Whether a move has given all of the volume's data to another node.
+    public func hasMovedAway(_ name: String) -> Bool {
+        let sent = transfers.withLock { $0.filter { $0.isSource }.map { $0.transfer } }
+        return sent.contains { ($0.phase == .switched || $0.phase == .finished) && $0.volumes.contains(name) }
+            && catalog.isLocked(name)
+    }
+
     /// Whether a copy or a backup on another node has replaced this node's volume, which is not kept aside yet.
     func isTakenOver(_ name: String) -> Bool {
         let ids = transfers.withLock { all in
