@@ -82,11 +82,37 @@ class Containment(ContainmentCase):
         self.assertEqual((self.ids(), self.probe()), (before, OPEN))
         self.release({"web": CONTAINED})
         self.assertEqual(self.deployer("service", "run", web, "--", "sh", "-c", PROBE).text, DEMANDED)
+        self.assertIn("an administrator", self.deployer("service", "rollback", web, must_succeed=False).stderr)
         for option in ("--userns=auto", "--limit-pids=51", "--container-label-add=swarm.egress=any"):
             self.assertIn(
                 "an administrator", self.deployer("service", "update", option, web, must_succeed=False).stderr
             )
         self.assertEqual(self.probe(), DEMANDED)
+
+    def test_client_that_drops_the_limit_on_processes_is_warned(self) -> None:
+        file = {"version": "3.8", "x-swarm-edition": 2027, "services": {"web": WEB | {"deploy": {"replicas": 0}}}}
+        self.deploy(file)
+        for is_lost in (True, False):
+            self.assertEqual("loses its limit of 4096" in self.deploy(file, client="docker").output, is_lost)
+
+    def test_administrator_is_warned_of_a_pattern_beside_demands(self) -> None:
+        def warns(*words: str) -> bool:
+            return f"lack the demands on {self.name}" in self.swarmctl(*words).stderr
+
+        allow, pattern = ("stack", "allow", self.name), f"--deploy={self.name}*"
+        self.assertFalse(warns(*allow, "--userns"))
+        self.assertFalse(warns("user", "add", f"exact-{self.name}", "--deploy", self.name))
+        self.assertFalse(warns(*allow, "--pids=60"))
+        self.assertTrue(warns("user", "add", f"wide-{self.name}", pattern))
+        self.assertTrue(warns(*allow, "--pids=50"))
+        self.assertFalse(warns(*allow, "--port=8443"))
+
+    def test_check_notes_a_kernel_that_refuses_egress_rules(self) -> None:
+        self.assertNotIn("x-egress", self.on("n1", "swarmctl", "check", must_succeed=False).stdout)
+        nft = self.write("nft", '#!/bin/sh\ntest "$1" != --check\n')
+        script = f"chmod +x {nft} && mount --bind {nft} /usr/sbin/nft && swarmctl check"
+        result = self.on("n1", "unshare", "-m", "sh", "-c", script, must_succeed=False)
+        self.assertRegex(result.stdout, "note: .*x-egress")
 
     def test_demands_bind_builds_and_leave_the_owners_of_files(self) -> None:
         self.enrol()
@@ -161,7 +187,25 @@ class ContainmentElsewhere(ContainmentCase):
         hook = {"x-pre-deploy": ["sh", "-c", PROBE.replace("$", "$$")]}
         self.assertIn(DEMANDED, self.release({"web": CONTAINED | hook, "side": side | LIMITED}).output)
         self.becomes(lambda: self.probe("side"), DEMANDED)
+        self.assertIn("an administrator", self.deployer("stack", "rollback", self.name, must_succeed=False).stderr)
+        self.swarmctl("stack", "rollback", self.name)
+        self.becomes(self.probe, OPEN)
+
+    def test_deployer_rolls_back_a_failed_attempt_to_meet_demands(self) -> None:
+        self.enrol()
+        self.release({"web": WEB})
+        self.swarmctl("stack", "allow", self.name, *DEMANDS)
+        self.assertNotEqual(self.release({"web": CONTAINED | {"command": "false"}}, must_succeed=False).status, 0)
         self.deployer("stack", "rollback", self.name)
+        self.becomes(self.probe, OPEN)
+
+    def test_failed_deployment_also_undoes_a_completed_update(self) -> None:
+        self.enrol()
+        self.release({"web": WEB})
+        self.swarmctl("stack", "allow", self.name, *DEMANDS)
+        late = CONTAINED | {"depends_on": ["web"], "x-pre-deploy": ["sh", "-c", "sleep 8; false"]}
+        failed = self.release({"web": CONTAINED, "late": late}, "--on-failure=rollback", must_succeed=False)
+        self.assertIn("rolled back", failed.output)
         self.becomes(self.probe, OPEN)
 
     def test_repeated_option_makes_one_rule(self) -> None:

@@ -103,15 +103,25 @@ class UserNamespaces(NamespaceCase):
         health = {"test": "cat /run/secrets/key", "interval": "1s", "start_period": "5m", "start_interval": "200ms"}
         top = {"volumes": {"data": None}, "secrets": {"key": {"file": "bound/key"}}}
         os.chown(self.folder / "bound", 70, 71)
-        for count, mode in enumerate(("host", "auto", "host"), 1):
+        for count, mode in enumerate(("host", "required", "host"), 1):
             self.deploy(self.file(**keys, healthcheck=health, userns_mode=mode) | top)
-            self.assertEqual(self.root(self.app) != 0, mode == "auto")
-            self.assertEqual("userns_mode: auto" in self.swarmctl("stack", "export", self.name).text, mode == "auto")
+            self.assertEqual(self.root(self.app) != 0, mode != "host")
+            self.assertEqual("userns_mode: required" in self.swarmctl("stack", "export", self.name).text, count == 2)
             if count == 1:
                 self.swarmctl("exec", "-u0", self.app, "chown", "70", "/data")
             script = f"touch /data/{count} /bound/{count}; stat -c %u:%g /data/*"
             self.assertEqual(self.shell(self.app, script).split(), ["70:71"] * count)
             self.assertEqual((self.folder / f"bound/{count}").stat().st_uid, 70)
+
+    def test_auto_alone_replaces_no_task(self) -> None:
+        """Up to 0.6.0, a file with `auto` was stored like one without it."""
+        self.deploy(self.file())
+        before = self.tasks(f"{self.name}_app")[0]["ID"]
+        for deploy in (QUICK, QUICK | {"labels": ["a=b"]}):
+            self.assertIn("no user namespace yet", self.deploy(self.file(userns_mode="auto", deploy=deploy)).output)
+            self.assertEqual([task["ID"] for task in self.tasks(f"{self.name}_app")], [before])
+        self.assertNotIn("no user namespace yet", self.deploy(self.file(userns_mode="auto", pids_limit=99)).output)
+        self.assertNotEqual(self.root(self.app), 0)
 
     def test_sidecar_shares_the_namespace_of_its_owner(self) -> None:
         file = self.file(userns_mode="required", network_mode="service:vpn", cap_add=["NET_ADMIN"])
@@ -268,5 +278,9 @@ class UserNamespacesDuringAnUpgrade(NamespaceCase):
         for mode, status in (("auto", 0), ("required", 1)):
             check(*client, "service", "update", f"--userns={mode}", f"{self.name}_app", status=status)
         self.upgrade("n2")
+        self.write("compose.yml", self.file(userns_mode="auto"))
+        self.assertIn("no user namespace yet", self.execute(*deploy).output)
+        self.assertEqual(self.root(self.app), 0)
+        self.write("compose.yml", self.file(userns_mode="required"))
         self.execute(*deploy)
         self.assertNotEqual(self.root(self.app), 0)

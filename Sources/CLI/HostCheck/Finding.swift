@@ -31,7 +31,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
     public func findings(_ host: HostReadings) -> [Finding] {
         switch self {
         case .kernel: host.kernelFindings
-        case .modules: host.moduleFindings + host.deviceFindings
+        case .modules: host.moduleFindings + host.deviceFindings + host.egressFindings
         case .cgroups: host.cgroupFindings
         case .apparmor: host.appArmorFindings
         case .container: host.containerFindings

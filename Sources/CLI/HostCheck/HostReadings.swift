@@ -11,6 +11,8 @@ public struct HostReadings: Hashable, Sendable {
     public var hasLostModules = false
     /// Whether /dev/net/tun exists. A container may lack it although the kernel has the module.
     public var hasTUNDevice = true
+    /// Whether the kernel takes the kinds of rules that `x-egress` needs.
+    public var takesEgressRules = true
     public var cgroups = Cgroups.version2(controllers: ["cpu", "cpuset", "io", "memory", "pids"])
     public var appArmor = AppArmor.usable
     /// The kind of container that the host itself runs in, such as `lxc`.

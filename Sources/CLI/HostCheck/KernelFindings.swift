@@ -1,6 +1,18 @@
+extension KernelVersion {
+    public var userNamespaceFindings: [Finding] {
+        guard self < CheckLimits.userNamespaceKernel else { return [] }
+        return [
+            Finding(
+                .kernel, .note, "Linux \(self) is too old to give containers a user namespace",
+                "Run Linux \(CheckLimits.userNamespaceKernel) or later. On Ubuntu 22.04, install linux-generic-hwe-22.04."
+            )
+        ]
+    }
+}
+
 extension HostReadings {
     var kernelFindings: [Finding] {
-        guard kernel < CheckLimits.kernel else { return [] }
+        guard kernel < CheckLimits.kernel else { return kernel.userNamespaceFindings }
         return [
             Finding(
                 .kernel, .problem, "Linux \(kernel) is too old for containers of swarmd",
@@ -31,6 +43,17 @@ extension HostReadings {
             Finding(
                 .modules, .warning, "/dev/net/tun is missing: overlay networks do not work",
                 "Run `modprobe tun`. If this machine is a container, let its host pass that device in.")
+        ]
+    }
+
+    /// A note, because `--strict` must not fail on a machine that needs no such rule.
+    var egressFindings: [Finding] {
+        if takesEgressRules || hasLostModules { return [] }
+        return [
+            Finding(
+                .modules, .note,
+                "the kernel refuses the rules of x-egress: containers with it or an edition do not start",
+                "Use a kernel with CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET, or write x-egress: any.")
         ]
     }
 

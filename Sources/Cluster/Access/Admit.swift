@@ -90,7 +90,9 @@ private struct ChangeReview {
                 found = confinement.refusals(ofName: service.spec.name, "service")
             }
             if bySpec || stored?.spec != service.spec {
-                let isUndone = stored.map { Demands([confinement.policy]).mayUndo($0, to: service.spec.task) } ?? false
+                let isUndone =
+                    stored.map { isOnTrial($0) && Demands([confinement.policy]).mayUndo($0, to: service.spec.task) }
+                    ?? false
                 found += (isUndone ? confinement.withoutDemands : confinement).refusals(of: service.spec)
             }
             found += confinement.refusals(ofBindings: service, before: stored?.volumeBindings ?? [])
@@ -115,6 +117,13 @@ private struct ChangeReview {
         default: throw refusal(object, "only administrators make this change")
         }
         if !found.isEmpty { throw Inadmissible(stack: confinement.stack, refusals: found) }
+    }
+
+    /// Whether the service's last change has yet to succeed, or the deployment that made it.
+    private func isOnTrial(_ service: Service) -> Bool {
+        if service.update?.state == .updating || service.update?.state == .paused { return true }
+        return tables.deployments(ofStack: service.spec.stack ?? "").filter { !$0.isFinished }.flatMap(\.changes)
+            .contains { $0.name == service.spec.name && $0.replaced != $0.fingerprint }
     }
 
     /// Whether only the rivals of a service shrink, because the caller's service now shares a volume with it.

@@ -156,8 +156,11 @@ extension EngineAPI {
             return [own, .update(.cluster(stored), bySpec: false)]
         }
         await followUsers()
-        var answer = AccessJSON.UserAnswer(
-            User: AccessJSON.User(try await managerTables().existingUser(name), at: cluster.now()))
+        let tables = try await managerTables()
+        var answer = AccessJSON.UserAnswer(User: AccessJSON.User(try tables.existingUser(name), at: cluster.now()))
+        for stack in tables.stacks.sorted where stack.policy?.allowances.contains(where: \.kind.isDemand) == true {
+            answer.Warnings += Demands.warnings(ofPatterns: change.AddDeploy ?? [], of: name, stack: stack.name)
+        }
         answer.Invitation = invitation?.description
         if isInviting, let problem = await userListeners?.problem { answer.Warnings.append(problem) }
         return answer

@@ -168,6 +168,11 @@ extension HostReader {
         host.ruleset = nil
         guard host.isRoot else { return }
         host.ruleset = HostReader.output(of: ["nft", "list", "ruleset"])
+        // The bridge family has no module to look for. With --check, the kernel tries the rules and keeps none.
+        let trial =
+            "add table bridge swarm_check; add chain bridge swarm_check c { type filter hook input priority 0; }; "
+            + "add table inet swarm_check; add chain inet swarm_check c; add rule inet swarm_check c reject"
+        host.takesEgressRules = host.ruleset == nil || HostReader.output(of: ["nft", "--check", trial]) != nil
         // Listing the rules would load the iptables modules, so check for tables first.
         if !HostReader.text("/proc/net/ip_tables_names").isEmpty {
             host.hasLegacyRules = HostReader.output(of: ["iptables-legacy-save"])?.contains("\n-A") == true

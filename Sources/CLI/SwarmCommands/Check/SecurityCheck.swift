@@ -22,6 +22,8 @@ struct SecurityCheck: ClusterCommand {
         if advice == nil { Console.error("The firewalls were not checked: that needs a manager of 0.7.0 or later.") }
         var facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice ?? [])
         facts.networks = try await engine.get(["networks"])
+        let version: Docker.VersionInfo = try await engine.get(["version"])
+        facts.kernel = KernelVersion(release: version.KernelVersion)
         let deployers = Rights.limited(deploy: users.flatMap(\.Deploy), view: [])
         let stacks = Set(services.compactMap { $0.Spec.Labels?[ClusterTask.stackLabel] })
         for stack in stacks.sorted() where deployers.mayDeploy(stack) {

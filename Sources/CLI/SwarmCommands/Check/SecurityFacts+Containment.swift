@@ -37,6 +37,11 @@ extension SecurityFacts {
                 found.append(SecurityFinding(subject: .protections, message: message, remedy: remedy))
             }
         }
+        if let kernel, specs.contains(where: { $0.task.container.userNamespace != .host }) {
+            found += kernel.userNamespaceFindings.map {
+                SecurityFinding(subject: .protections, message: "on this manager, " + $0.message, remedy: $0.remedy)
+            }
+        }
         return found + specs.compactMap(Self.unfitUserNamespace) + policies.compactMap(Self.missingDemands)
     }
 
@@ -44,7 +49,8 @@ extension SecurityFacts {
         var gaps: [Gap] = []
         let task = spec.task
         if task.container.userNamespace == .host, task.userNamespaceObstacle == nil {
-            gaps.append(Gap(name: "no user namespace", setting: "userns_mode: auto", option: ["--userns", "auto"]))
+            gaps.append(
+                Gap(name: "no user namespace", setting: "userns_mode: preferred", option: ["--userns", "auto"]))
         }
         if task.limits.pids <= 0 {
             let count = String(Edition.processLimit)

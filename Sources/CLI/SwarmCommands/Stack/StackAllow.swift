@@ -58,7 +58,12 @@ package struct StackAllow: EngineCommand {
             return try await engine.post(
                 path, [], remove ? PolicyChange(Remove: given) : PolicyChange(Add: given, AsItRuns: asItRuns))
         }
-        for warning in Self.warnings(of: view) { Console.warning(warning) }
+        var warnings = Self.warnings(of: view)
+        if [Allowance](known: view.Added ?? [:]).contains(where: \.kind.isDemand) {
+            let users: [AccessJSON.User] = try await engine.get(["users"])
+            warnings += users.flatMap { Demands.warnings(ofPatterns: $0.Deploy, of: $0.Name, stack: stack) }
+        }
+        for warning in warnings { Console.warning(warning) }
         if json { return Console.line(try DockerJSON.text(view, pretty: true)) }
         for line in Self.lines(of: view) { Console.line(line) }
     }

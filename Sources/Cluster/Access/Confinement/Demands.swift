@@ -24,6 +24,14 @@ public struct Demands: Hashable, Sendable {
         self.init(names.map { tables.policy(ofStack: $0) })
     }
 
+    /// Warns of each of a user's patterns that covers a stack with demands, and other names too.
+    public static func warnings(ofPatterns patterns: [String], of user: String, stack: String) -> [String] {
+        patterns.filter { $0.contains("*") && Rights.pattern($0, matches: stack) }.map {
+            "user \(user) may deploy \($0), and so can create stacks that lack the demands on \(stack): "
+                + "grant exact names with `swarmctl user update`"
+        }
+    }
+
     /// The update that first meets the demands may break the service, so it can be rolled back.
     func mayUndo(_ service: Service, to task: TaskSpec) -> Bool {
         guard service.previousSpec?.task.makesSameTask(as: task) == true else { return false }

@@ -20,12 +20,16 @@ public struct SpecComparison {
         if restarts { desired.task.forceUpdate += 1 }
         var kept = withoutMinorChanges(desired, of: wanted, from: former)
         // Labels that older versions did not store for the same file wait until the containers are replaced anyway.
-        let late = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel].filter {
+        var labels = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel]
+        if kept.task.container.userNamespace == .auto { labels.append(UserNamespace.label) }
+        let late = labels.filter {
             !restarts && former.task.container.labels[$0] == nil && kept.task.container.labels[$0] != nil
         }
         for label in late { kept.task.container.labels[label] = nil }
-        if !late.isEmpty, former.task.container == stored(kept)?.task.container {
-            for label in late { desired.task.container.labels[label] = nil }
+        if !late.isEmpty, let task = stored(kept)?.task, former.task.container == task.container {
+            for label in late where label != UserNamespace.label || former.task.makesSameTask(as: task) {
+                desired.task.container.labels[label] = nil
+            }
         }
         return present.isPaused || !present.isWhole || !holds(former, kept) ? (desired, true) : (kept, false)
     }

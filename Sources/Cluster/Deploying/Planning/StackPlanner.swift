@@ -92,7 +92,13 @@ public struct StackPlanner {
         (step.procedure, step.dependencies) = (service.procedure, service.dependencies)
         step.isMonitored = watchesAll || rollsBack || service.setsMonitor
         step.wasFailing = failing.contains(step.name)
-        step.notes = domainNotes(for: service, planned: step.spec ?? present[step.name]?.spec)
+        let result = step.spec ?? present[step.name]?.spec
+        step.notes = domainNotes(for: service, planned: result)
+        if service.spec.task.container.userNamespace == .auto, result?.task.container.userNamespace == .host {
+            step.notes.append(
+                "Its tasks have no user namespace yet. userns_mode: auto applies with their next change, or now with: "
+                    + "swarmctl service update --userns auto \(step.name)")
+        }
         guard let spec = step.spec else { return step }
         if step.action.isChange, let hook = service.procedure.hook {
             let job = hook.job(for: spec, hasTasks: step.action != .create)

@@ -22,6 +22,8 @@ import Testing
     @Test func eachHostProblemProducesExactlyOneFinding() {
         let cases: [(String, Change)] = [
             ("problem kernel", { $0.kernel = KernelVersion(5, 10) }),
+            ("note kernel", { $0.kernel = KernelVersion(5, 15) }),
+            ("note modules", { $0.takesEgressRules = false }),
             ("problem modules", { $0.missingParts = [.masquerade] }),
             ("warning modules", { $0.hasLostModules = true }),
             ("warning modules", { $0.hasTUNDevice = false }),

@@ -1,4 +1,6 @@
 import ArgumentParser
+import ClusterModel
+import DockerSchema
 import HostCheck
 import Primitives
 import Testing
@@ -13,6 +15,17 @@ import Testing
         #expect(host.disk.path == "/var/lib/swarm")
         #expect(!host.hostname.contains("\n"))
         #expect(host.settings["kernel.pid_max"] != nil)
+    }
+
+    @Test func securityCheckNamesAKernelWithoutUserNamespaces() {
+        var facts = SecurityFacts(cluster: Docker.SwarmSpec(), services: [], users: [], advice: [])
+        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
+        spec.task.container.userNamespace = .preferred
+        for minor in [15, 19] {
+            facts.kernel = KernelVersion(5, minor)
+            let isNamed = facts.containment(of: [spec]).contains { $0.message.hasPrefix("on this manager") }
+            #expect(isNamed == (minor == 15))
+        }
     }
 
     @Test func findingsArePrintedAsTextTemplateOrJSON() throws {

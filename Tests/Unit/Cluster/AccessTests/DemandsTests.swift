@@ -33,11 +33,15 @@ import Testing
         #expect(Confinement(of: "shop", in: teams.tables).allowancesAsItRuns.isEmpty)
     }
 
-    @Test func onlyTheFirstUpdateThatMeetsThemCanBeUndone() throws {
+    @Test func onlyTheFirstUpdateThatMeetsThemCanBeUndoneUntilItSucceeds() throws {
         var teams = try demanding()
-        let service = try teams.write(contained)
-        #expect(service.previousSpec != nil)
-        #expect(teams.lifts(TwoTeams.spec()).isEmpty)
+        try teams.write(contained)
+        for state in [UpdateState.completed, .updating, .paused] {
+            var service = try #require(teams.tables.service(named: "shop_web"))
+            service.update = UpdateStatus(state: state, startedAt: .zero, message: "")
+            try teams.apply([.update(.service(service), bySpec: false)])
+            #expect(teams.lifts(TwoTeams.spec()).isEmpty == (state != .completed))
+        }
         #expect(teams.lifts(TwoTeams.spec().with { $0.task.container.image = "nginx:2" }).count == 3)
         try teams.write(contained.with { $0.task.limits.pids = 99 })
         #expect(teams.lifts(TwoTeams.spec()).count == 3)
