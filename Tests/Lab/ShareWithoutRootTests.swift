@@ -22,7 +22,7 @@ extension ContainerTests {
             os.write(fd, struct.pack('<IiQ', 16 + len(answer), -error, number) + answer)
         """
 
-    @Test(.enabled(if: FileManager.default.fileExists(atPath: "/dev/fuse")))
+    @Test(.enabled(if: FileManager.default.fileExists(atPath: "/dev/fuse"), "needs /dev/fuse"))
     func aShareThatDeniesRootIsUsableByItsOwner() throws {
         let lab = try #require(Lab.current)
         let client = ContainerClient.swarmctl

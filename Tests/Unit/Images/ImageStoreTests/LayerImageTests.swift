@@ -131,7 +131,8 @@ struct LayerImageTests {
     }
 
     /// Kernels before Linux 6.15 need loop devices.
-    @Test(.enabled(if: File.exists("/dev/loop-control"))) func layerImagesCanBeMountedThroughLoopDevices() throws {
+    @Test(.enabled(if: File.exists("/dev/loop-control"), "needs loop devices"))
+    func layerImagesCanBeMountedThroughLoopDevices() throws {
         var tar = TarWriter()
         tar.file("a", "by a device")
         let layer = ContentDigest(hashing: tar.finished())

@@ -39,12 +39,14 @@ enum Lane {
     }
 
     /// The reason why the lane cannot run on this machine, or nil if it can.
-    static var obstacle: String? {
-        if getuid() != 0 { return "not root" }
+    private static var obstacle: String? {
+        if getuid() != 0 { return "containers need root" }
         if !File.exists("/bin/busybox") { return "no /bin/busybox (package busybox-static)" }
         if !File.exists(initPath) { return "no \(initPath) (swift build --product container-init)" }
         return nil
     }
+
+    static var isPossible: ConditionTrait { .enabled(if: obstacle == nil, Comment(rawValue: obstacle ?? "")) }
 
     /// Runs the tests that match `filter` in a lane, and returns the exit code.
     static func run(filter: String) throws -> Int32 {

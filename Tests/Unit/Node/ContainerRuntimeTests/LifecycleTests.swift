@@ -4,7 +4,7 @@ import LaunchProtocol
 import LinuxSystem
 import Testing
 
-@Suite(.serialized, .enabled(if: Lane.isInside))
+@Suite(.serialized, Lane.isPossible, .enabled(if: Lane.isInside))
 struct ContainerLaneTests {}
 
 extension ContainerLaneTests {

@@ -6,7 +6,7 @@ import Primitives
 import Testing
 
 /// The daemon that the test kills: this test program in another role.
-@Suite(.enabled(if: Lane.role == "daemon"))
+@Suite(Lane.isPossible, .enabled(if: Lane.role == "daemon"))
 struct ShortLivedDaemon {
     @Test func createsTwoContainersAndHangs() async throws {
         let fixture = try Fixture("survival")

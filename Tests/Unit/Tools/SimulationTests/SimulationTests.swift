@@ -10,6 +10,14 @@ import Testing
     /// With fewer seeds, one of the rare events may not happen.
     private static let leastSeeds = 50
 
+    #if DEBUG
+        private static let runsManySeeds = environment["SEEDS"] != nil || environment["SEED"] != nil
+    #else
+        private static let runsManySeeds = true
+    #endif
+    private static let manySeeds = ConditionTrait.enabled(
+        if: runsManySeeds, "takes minutes in a debug build: set SEEDS=50, or use make test")
+
     private static var seeds: [UInt64] {
         if let seed = environment["SEED"].flatMap(UInt64.init) { return [seed] }
         return Array(1...(environment["SEEDS"].flatMap(UInt64.init) ?? 100))
@@ -27,7 +35,7 @@ import Testing
         return result
     }
 
-    @Test func clustersKeepTheirInvariantsUnderFaults() {
+    @Test(manySeeds) func clustersKeepTheirInvariantsUnderFaults() {
         var coverage = Coverage()
         for seed in Self.seeds { coverage += run(seed, faultSeconds: Self.faultSeconds).coverage }
         if Self.environment["SEED"] != nil { return }
@@ -44,7 +52,7 @@ import Testing
     }
 
     /// Two or more seeds of every kind and ten of takeovers, beyond those of `make simulate`, with their whole fault phases.
-    @Test func clustersKeepTheirInvariantsUnderFaultsThatOutlastALease() {
+    @Test(manySeeds) func clustersKeepTheirInvariantsUnderFaultsThatOutlastALease() {
         var coverage = Coverage()
         for seed: UInt64 in 1_001...1_240 where seed <= 1_048 || SimulationOptions(seed: seed).kind == .takeovers {
             let faultSeconds = SimulationOptions(seed: seed).faultSeconds
@@ -56,7 +64,7 @@ import Testing
     }
 
     /// Each line has a seed, the length of its fault phase, and the bug that it found.
-    @Test func seedsOfTheLedgerPass() throws {
+    @Test(manySeeds) func seedsOfTheLedgerPass() throws {
         let url = try #require(Bundle.module.url(forResource: "testdata/ledger", withExtension: "txt"))
         let lines = try String(contentsOf: url, encoding: .utf8).split(separator: "\n").filter { !$0.hasPrefix("#") }
         for line in lines {

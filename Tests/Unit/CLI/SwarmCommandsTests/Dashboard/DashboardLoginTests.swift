@@ -166,17 +166,20 @@ import Testing
 /// `swarmctl dashboard --password-file`, with curl(1) in place of a browser.
 @Suite struct DashboardServiceTests {
     private let curl = CommandLineTool(path: "/usr/bin/curl")
+    private static let openssl = CommandLineTool(path: "/usr/bin/openssl")
+    private static let hasOpenSSL = ConditionTrait.enabled(if: openssl.isInstalled, "needs openssl: make test-deps")
 
     /// Creates a key and its certificate in a directory.
     private func makeCertificate(_ name: String, in folder: String, on engine: FakeEngine) async throws {
-        let made = try await CommandLineTool(path: "/usr/bin/openssl")(
+        let made = try await Self.openssl(
             "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
             "-subj", "/CN=\(name)", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", folder + "/key.pem", "-out",
             folder + "/cert.pem", on: engine)
         #expect(made.status == 0, "\(made)")
     }
 
-    @Test(.timeLimit(.minutes(5))) func `Over TLS, cluster data is served only while logged in`() async throws {
+    @Test(hasOpenSSL, .timeLimit(.minutes(5)))
+    func `Over TLS, cluster data is served only while logged in`() async throws {
         try await FakeEngine.serve { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent().path
             let password = folder + "/password"
@@ -237,7 +240,7 @@ import Testing
         }
     }
 
-    @Test func `A renewed certificate is used, a broken one is not`() async throws {
+    @Test(hasOpenSSL) func `A renewed certificate is used, a broken one is not`() async throws {
         try await FakeEngine.serve { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent().path
             try await makeCertificate("first", in: folder, on: engine)

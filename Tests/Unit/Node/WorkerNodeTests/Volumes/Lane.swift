@@ -9,6 +9,8 @@ enum Lane {
     /// An empty tmpfs for the tests; nil outside the lane.
     static var folder: String? { ProcessInfo.processInfo.environment[variable] }
 
+    static var isPossible: ConditionTrait { .enabled(if: getuid() == 0, "mounts need root") }
+
     /// - Returns: the exit code.
     static func run(filter: String) throws -> Int32 {
         let folder = FileManager.default.temporaryDirectory
@@ -41,7 +43,7 @@ enum Lane {
 }
 
 @Suite struct VolumeLaneTests {
-    @Test(.enabled(if: Lane.folder == nil && getuid() == 0, "mounts need root"))
+    @Test(Lane.isPossible, .enabled(if: Lane.folder == nil))
     func volumesInALaneOfTheirOwn() throws {
         #expect(
             try Lane.run(filter: "WorkerNodeTests.MountedVolumeTests|WorkerNodeTests.PluginTests") == 0,

@@ -7,7 +7,7 @@ import Testing
 @testable import WorkerNode
 
 /// Mounts of the driver `local`, in the lane.
-@Suite(.enabled(if: Lane.folder != nil), .serialized) struct MountedVolumeTests {
+@Suite(Lane.isPossible, .enabled(if: Lane.folder != nil), .serialized) struct MountedVolumeTests {
     private static let memory = VolumeDefinition(options: ["type": "tmpfs", "device": "tmpfs", "size": "1m"])
 
     @Test func itIsMountedFromTheFirstUseToTheLast() async throws {
@@ -69,7 +69,9 @@ import Testing
         await volumes.unmount(for: "id-of-t2")
     }
 
-    @Test(.enabled(if: File.exists("/sbin/mkfs.ext4") && File.exists("/dev/loop-control")))
+    @Test(
+        .enabled(
+            if: File.exists("/sbin/mkfs.ext4") && File.exists("/dev/loop-control"), "needs mkfs.ext4 and loop devices"))
     func anImageIsMountedByALoopDevice() async throws {
         let fixture = try Fixture(in: Lane.folder)
         let volumes = try fixture.start()

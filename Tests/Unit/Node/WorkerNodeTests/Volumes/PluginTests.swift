@@ -7,7 +7,7 @@ import Testing
 @testable import WorkerNode
 
 /// A plugin is an external program: it may be unreachable, hang, or send invalid responses.
-@Suite(.enabled(if: Lane.folder != nil), .serialized) struct PluginTests {
+@Suite(Lane.isPossible, .enabled(if: Lane.folder != nil), .serialized) struct PluginTests {
     private static let definition = VolumeDefinition(driver: "nas", options: ["size": "1"])
     private static let wish = VolumeRequest(name: "data", target: "/data", definition: definition)
 
