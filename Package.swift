@@ -92,7 +92,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
-        "network-node", "names-bench", "control-bench", "EmbedPage",
+        "network-node", "names-bench", "control-bench", "EmbedPage", "CTestWidth",
     ],
 ]
 
@@ -159,7 +159,9 @@ let x509 = product("X509", of: "swift-certificates")
 // A target depends only on targets above it.
 let core: [Target] = [
     module("Primitives"),
-    tests("Primitives"),
+    // All tests are one program, so it is enough that one of their targets links this.
+    module("CTestWidth"),
+    tests("Primitives", ["CTestWidth"]),
     module("Dockerfile", ["Primitives"]),
     module("ClusterModel", ["Primitives"]),
     module("TestSupport", ["Primitives", "ClusterModel"], for: .none),
@@ -498,9 +500,9 @@ let shells: [Target] = [
     program("raft-bench", [argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]
 
-// Black-box tests of the built programs. They use no module except for the simulator's checkers.
+// Black-box tests of the built programs. They use only basic modules and the simulator's checkers.
 let labTests = Target.testTarget(
-    name: "LabTests", dependencies: ["Simulation"], path: "Tests/Lab",
+    name: "LabTests", dependencies: ["Primitives", "LinuxSystem", "Simulation"], path: "Tests/Lab",
     swiftSettings: settings + [Optimization.none.setting])
 
 let coreDependencies: [Package.Dependency] = [

@@ -1,0 +1,1 @@
+// SwiftPM requires a header. Swift calls nothing in this module.
