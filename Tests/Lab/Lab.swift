@@ -1,4 +1,5 @@
 import Foundation
+import LinuxSystem
 import Testing
 
 /// A cluster of network namespaces for one test suite, driven from outside through `swarmctl`.
@@ -205,38 +206,23 @@ enum Command {
     static func run(_ arguments: [String], environment: [String: String] = [:]) throws -> Result {
         let base = "/tmp/swarm-test-" + UUID().uuidString
         defer { for suffix in [".out", ".err"] { unlink(base + suffix) } }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
-        posix_spawn_file_actions_addopen(&actions, 1, base + ".out", O_WRONLY | O_CREAT | O_TRUNC, 0o600)
-        posix_spawn_file_actions_addopen(&actions, 2, base + ".err", O_WRONLY | O_CREAT | O_TRUNC, 0o600)
-        // Test threads block signals. A child that inherited the mask would miss those of timeout(1) and Ctrl-C.
-        var attributes = posix_spawnattr_t()
-        posix_spawnattr_init(&attributes)
-        defer { posix_spawnattr_destroy(&attributes) }
-        var none = sigset_t()
-        sigemptyset(&none)
-        posix_spawnattr_setsigmask(&attributes, &none)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
+        let streams = try [
+            ("/dev/null", O_RDONLY), (base + ".out", O_WRONLY | O_CREAT), (base + ".err", O_WRONLY | O_CREAT),
+        ]
+        .map { SharedDescriptor(try File.open($0, $1, mode: 0o600)) }
+        defer { withExtendedLifetime(streams) {} }
         let words =
             ["timeout", "--signal", "KILL", "\(limit)", "env", Command.checks]
             + environment.map { "\($0.key)=\($0.value)" } + arguments
-        var vector: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
-        defer { for word in vector { free(word) } }
-        var pid: pid_t = 0
-        guard posix_spawnp(&pid, "timeout", &actions, &attributes, &vector, environ) == 0 else {
-            throw LabError("cannot run \(arguments)")
-        }
-        var status: Int32 = 0
         let start = Date()
-        while waitpid(pid, &status, 0) < 0 { if errno != EINTR { throw LabError("lost \(arguments)") } }
+        let end = try ChildProcess.wait(
+            ChildProcess.spawn(command: words, descriptors: streams.map { $0.descriptor.number }))
         if -start.timeIntervalSinceNow >= Double(limit) {
             let output = try? String(contentsOfFile: base + ".out", encoding: .utf8).suffix(500)
             throw LabError("\(arguments) did not end within \(limit) s; its output: \(output ?? "")")
         }
         return Result(
-            status: status & 0x7f == 0 ? status >> 8 & 0xff : 128 + status & 0x7f,
+            status: end.exitCode,
             output: (try? String(contentsOfFile: base + ".out", encoding: .utf8)) ?? "",
             errors: (try? String(contentsOfFile: base + ".err", encoding: .utf8)) ?? "")
     }

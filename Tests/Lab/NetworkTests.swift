@@ -1,4 +1,5 @@
 import Foundation
+import Primitives
 import Testing
 
 /// Tasks on several nodes that talk, are found by name, and are reached from outside.
@@ -146,7 +147,7 @@ import Testing
     @Test func r19OverlayTrafficNeverLeavesANodeInPlaintext() throws {
         let lab = try lab()
         let markers = (0..<2).map { _ in (0..<32).map { _ in UInt8.random(in: 0...255) } }
-        let words = markers.map { $0.map { String(format: "%02x", $0) }.joined() }
+        let words = markers.map { Hexadecimal.text(of: $0) }
         try lab.on("n4", "leave")
         // n4 rejoins under a new id, so this entry would stay down.
         try lab.waitUntil("the left node is removed") {

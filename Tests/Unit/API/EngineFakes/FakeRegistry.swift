@@ -70,7 +70,7 @@ public actor FakeRegistry: RegistryPort {
     }
 
     public static func digest(_ bytes: [UInt8]) -> String {
-        "sha256:" + SHA256.hash(data: bytes).map { String(format: "%02x", $0) }.joined()
+        "sha256:" + Hexadecimal.text(of: SHA256.hash(data: bytes))
     }
 
     private actor Receiver: BlobReceiver {

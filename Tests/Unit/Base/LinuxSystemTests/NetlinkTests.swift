@@ -4,20 +4,13 @@ import Testing
 @testable import LinuxSystem
 
 @Suite struct NetlinkTests {
-    private func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
-
-    private func bytes(_ hex: String) -> [UInt8] {
-        let digits = Array(hex)
-        return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0..<$0 + 2]), radix: 16) }
-    }
+    private func bytes(_ hex: String) -> [UInt8] { Hexadecimal.bytes(of: hex) ?? [] }
 
     @Test func `A bridge is created with MAC, MTU and its kind`() throws {
         let mac = try #require(MACAddress("02:53:00:00:00:01"))
         let request = NetlinkRequest.createBridge(name: "br1", mac: mac, mtu: 1398)
         #expect(
-            hex(request.encoded(sequence: 7))
+            Hexadecimal.text(of: request.encoded(sequence: 7))
                 == "68000000" + "1000" + "0506" + "07000000" + "00000000"
                 + "00000000" + "00000000" + "00000000" + "00000000"
                 + "08000300" + "62723100"
@@ -30,7 +23,7 @@ import Testing
     @Test func `A socket dump filters by protocol and state and identifies IPv6-only sockets`() {
         let zeros = String(repeating: "0", count: 96)
         #expect(
-            hex(NetlinkRequest.dumpSockets(.unconnectedUDP).encoded(sequence: 7))
+            Hexadecimal.text(of: NetlinkRequest.dumpSockets(.unconnectedUDP).encoded(sequence: 7))
                 == "48000000" + "1400" + "0103" + "07000000" + "00000000" + "0a110000" + "80000000" + zeros)
         func reply(inode: String, isIPv6Only: String) -> String {
             "60000000" + "1400" + "0200" + "07000000" + "00000000" + "0a0a0000" + zeros + "00000000" + "00000000"
@@ -57,7 +50,7 @@ import Testing
     @Test func `A VLAN is created on its parent with its tag`() {
         let request = NetlinkRequest.createVLAN(name: "eth0.50", parent: 2, id: 50)
         #expect(
-            hex(request.encoded(sequence: 1))
+            Hexadecimal.text(of: request.encoded(sequence: 1))
                 == "50000000" + "1000" + "0506" + "01000000" + "00000000"
                 + "00000000" + "00000000" + "00000000" + "00000000"
                 + "0c000300" + "657468302e353000"
@@ -70,7 +63,7 @@ import Testing
         let peer = VethPeer(name: "eth0", mac: MACAddress(container: IPv4Address(10, 0, 0, 2)), mtu: 1398, namespace: 9)
         let request = NetlinkRequest.createVeth(name: "c1", mtu: 1398, peer: peer)
         #expect(
-            hex(request.encoded(sequence: 1))
+            Hexadecimal.text(of: request.encoded(sequence: 1))
                 == "80000000" + "1000" + "0506" + "01000000" + "00000000"
                 + "00000000" + "00000000" + "00000000" + "00000000"
                 + "07000300" + "633100" + "00"
@@ -87,7 +80,7 @@ import Testing
     @Test func `Up, master and alias are one change`() {
         let request = NetlinkRequest.changeLink("c1", up: true, master: 5, alias: "task")
         #expect(
-            hex(request.encoded(sequence: 2))
+            Hexadecimal.text(of: request.encoded(sequence: 2))
                 == "38000000" + "1000" + "0500" + "02000000" + "00000000"
                 + "00000000" + "00000000" + "01000000" + "01000000"
                 + "07000300" + "633100" + "00" + "08000a00" + "05000000" + "08001400" + "7461736b")
@@ -96,18 +89,18 @@ import Testing
     @Test func `Addresses, routes and neighbours`() throws {
         let address = LinkAddress(link: 3, address: IPv4Address(10, 0, 0, 2), prefixLength: 24)
         #expect(
-            hex(NetlinkRequest.addAddress(address).encoded(sequence: 3))
+            Hexadecimal.text(of: NetlinkRequest.addAddress(address).encoded(sequence: 3))
                 == "28000000" + "1400" + "0505" + "03000000" + "00000000" + "02180000" + "03000000"
                 + "08000200" + "0a000002" + "08000100" + "0a000002")
         let everywhere = try #require(IPv4Network("0.0.0.0/0"))
         let route = IPv4Route(destination: everywhere, gateway: IPv4Address(10, 0, 0, 1), link: 3)
         #expect(
-            hex(NetlinkRequest.setRoute(route).encoded(sequence: 4))
+            Hexadecimal.text(of: NetlinkRequest.setRoute(route).encoded(sequence: 4))
                 == "2c000000" + "1800" + "0505" + "04000000" + "00000000" + "02000000" + "fe040001" + "00000000"
                 + "08000500" + "0a000001" + "08000400" + "03000000")
         let mac = MACAddress(container: IPv4Address(10, 0, 0, 9))
         #expect(
-            hex(NetlinkRequest.setBridgeEntry(port: 3, mac: mac).encoded(sequence: 6))
+            Hexadecimal.text(of: NetlinkRequest.setBridgeEntry(port: 3, mac: mac).encoded(sequence: 6))
                 == "28000000" + "1c00" + "0505" + "06000000" + "00000000" + "07000000" + "03000000" + "4000" + "0400"
                 + "0a000200" + "02420a000009" + "0000")
     }
@@ -116,7 +109,7 @@ import Testing
     @Test func `Addresses and routes of IPv6 are read as they are written`() throws {
         let address = IPv6LinkAddress(link: 3, address: try #require(IPv6Address("fd20::5")), prefixLength: 64)
         #expect(
-            hex(NetlinkRequest.addAddress(address).encoded(sequence: 3))
+            Hexadecimal.text(of: NetlinkRequest.addAddress(address).encoded(sequence: 3))
                 == "40000000" + "1400" + "0505" + "03000000" + "00000000" + "0a400200" + "03000000"
                 + "14000200" + "fd200000000000000000000000000005" + "14000100" + "fd200000000000000000000000000005")
         func reply(_ request: NetlinkRequest) throws -> NetlinkReply {
@@ -148,7 +141,7 @@ import Testing
 
     @Test func `One link is asked for by its name`() throws {
         #expect(
-            hex(NetlinkRequest.link(named: "c1").encoded(sequence: 8))
+            Hexadecimal.text(of: NetlinkRequest.link(named: "c1").encoded(sequence: 8))
                 == "30000000" + "1200" + "0100" + "08000000" + "00000000"
                 + "00000000" + "00000000" + "00000000" + "00000000"
                 + "07000300" + "633100" + "00" + "08001d00" + "08000000")

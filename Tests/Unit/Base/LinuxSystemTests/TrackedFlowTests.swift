@@ -4,14 +4,7 @@ import Testing
 @testable import LinuxSystem
 
 @Suite struct TrackedFlowTests {
-    private func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
-
-    private static func bytes(_ digits: String) -> [UInt8] {
-        let digits = Array(digits)
-        return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0..<$0 + 2]), radix: 16) }
-    }
+    private static func bytes(_ digits: String) -> [UInt8] { Hexadecimal.bytes(of: digits) ?? [] }
 
     /// Captured from Linux 6.18: 127.0.0.1:40000 sent to 127.0.0.9:514, which a rule redirected to 127.0.0.1:5514.
     private static let datagram = bytes(
@@ -45,7 +38,7 @@ import Testing
                     destination: .init(address: IPv4Address(127, 0, 0, 9), port: 514),
                     receiver: .init(address: local, port: 5_514), isAnswered: false, isRedirected: true))
         #expect(
-            hex(NetlinkRequest.deleteFlow(message).encoded(sequence: 9))
+            Hexadecimal.text(of: NetlinkRequest.deleteFlow(message).encoded(sequence: 9))
                 == "50000000" + "0201" + "0500" + "09000000" + "00000000" + "02000000"
                 + "34000280" + "14000180" + "08000100" + "7f000001" + "08000200" + "7f000001"
                 + "1c000280" + "05000100" + "11000000" + "06000200" + "158a0000" + "06000300" + "9c400000"
@@ -69,7 +62,7 @@ import Testing
                     receiver: end(1, 5_514), isAnswered: false, isRedirected: true))
         #expect(TrackedFlow(message) == nil && TrackedFlow(message, in: [other]) == nil)
         #expect(
-            hex(NetlinkRequest.deleteFlow(message).encoded(sequence: 9))
+            Hexadecimal.text(of: NetlinkRequest.deleteFlow(message).encoded(sequence: 9))
                 == "68000000" + "0201" + "0500" + "09000000" + "00000000" + "0a000000"
                 + "4c000280" + "2c000180" + "14000300" + "fd000000000000000000000000000001"
                 + "14000400" + "fd000000000000000000000000000001"
@@ -79,12 +72,12 @@ import Testing
 
     @Test func `Flow dumps are filtered by protocol or unanswered state`() {
         #expect(
-            hex(NetlinkRequest.dumpFlows(transport: TrackedFlow.udp).encoded(sequence: 1))
+            Hexadecimal.text(of: NetlinkRequest.dumpFlows(transport: TrackedFlow.udp).encoded(sequence: 1))
                 == "38000000" + "0101" + "0103" + "01000000" + "00000000" + "02000000"
                 + "10000180" + "0c000280" + "05000100" + "11000000"
                 + "14001980" + "08000100" + "08000000" + "08000200" + "00000000")
         #expect(
-            hex(NetlinkRequest.dumpUnansweredFlows().encoded(sequence: 1))
+            Hexadecimal.text(of: NetlinkRequest.dumpUnansweredFlows().encoded(sequence: 1))
                 == "24000000" + "0101" + "0103" + "01000000" + "00000000" + "02000000"
                 + "08000300" + "00000000" + "08001a00" + "00000002")
     }

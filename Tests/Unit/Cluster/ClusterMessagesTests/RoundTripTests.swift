@@ -255,10 +255,6 @@ import Testing
             + "1a036b6579" + "22030a0161" + "22060a01621201322a01ff"
             + "0a18" + "1a16" + "0a12" + "2210" + "00000000000000000000000000000304" + "1000"
             + "11ffffffffffffffff"
-        #expect(hexadecimal(transaction.encoded()) == golden)
-    }
-
-    private func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        #expect(Hexadecimal.text(of: transaction.encoded()) == golden)
     }
 }

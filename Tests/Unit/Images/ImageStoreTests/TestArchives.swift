@@ -1,5 +1,6 @@
 import CArchive
 import Glibc
+import LinuxSystem
 
 @testable import ImageStore
 
@@ -111,25 +112,13 @@ let isRoot = geteuid() == 0
 /// Runs a program to completion and returns its exit status.
 @discardableResult
 func run(_ program: String, _ arguments: [String], output: String = "/dev/null") throws -> Int32 {
-    let child = try start(program, arguments, output: output)
-    var result: Int32 = 0
-    while waitpid(child, &result, 0) < 0, errno == EINTR {}
-    return result
+    try ChildProcess.wait(start(program, arguments, output: output)).exitCode
 }
 
 /// Starts a program; the caller must stop and reap it.
 func start(_ program: String, _ arguments: [String], output: String) throws -> pid_t {
-    var actions = posix_spawn_file_actions_t()
-    posix_spawn_file_actions_init(&actions)
-    defer { posix_spawn_file_actions_destroy(&actions) }
-    posix_spawn_file_actions_addopen(&actions, 1, output, O_WRONLY | O_CREAT | O_APPEND, 0o600)
-    posix_spawn_file_actions_adddup2(&actions, 1, 2)
-    let words: [UnsafeMutablePointer<CChar>?] = ([program] + arguments).map { strdup($0) }
-    defer { for word in words { free(word) } }
-    var child: pid_t = 0
-    let status = posix_spawn(&child, program, &actions, nil, words + [nil], environ)
-    guard status == 0 else { throw FileError("spawn", program, status) }
-    return child
+    let file = try File.open(output, O_WRONLY | O_CREAT | O_APPEND, mode: 0o600)
+    return try ChildProcess.spawn(command: [program] + arguments, descriptors: [0, file.number, file.number])
 }
 
 /// An archive as `docker save` writes it, of one image with these layers, lowest first.

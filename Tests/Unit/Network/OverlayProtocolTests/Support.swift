@@ -4,10 +4,7 @@ import Testing
 
 @testable import OverlayProtocol
 
-func bytes(hex: String) -> [UInt8] {
-    let digits = Array(hex)
-    return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0..<$0 + 2]), radix: 16) }
-}
+func bytes(hex: String) -> [UInt8] { Hexadecimal.bytes(of: hex) ?? [] }
 
 let vni: UInt32 = 4097
 let gateway = IPv4Address(10, 77, 0, 1)

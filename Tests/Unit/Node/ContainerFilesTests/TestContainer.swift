@@ -74,21 +74,10 @@ func shellBytes(_ script: String, input: [UInt8] = []) throws -> [UInt8] {
 
 /// Avoids Foundation's `Process`, which notices an exit only after all programs started at the same moment have exited.
 private func run(_ command: [String], from input: String, to output: String) throws -> Int32 {
-    var actions = posix_spawn_file_actions_t()
-    posix_spawn_file_actions_init(&actions)
-    defer { posix_spawn_file_actions_destroy(&actions) }
-    posix_spawn_file_actions_addopen(&actions, 0, input, O_RDONLY, 0)
-    posix_spawn_file_actions_addopen(&actions, 1, output, O_WRONLY, 0)
-    var arguments = command.map { strdup($0) } + [nil]
-    defer { arguments.forEach { free($0) } }
-    var child: pid_t = 0
-    let failure = posix_spawn(&child, command[0], &actions, nil, &arguments, environ)
-    guard failure == 0 else { throw ScriptFailure(script: command[0], output: String(cString: strerror(failure))) }
-    var status: Int32 = 0
-    while waitpid(child, &status, 0) == -1 {
-        guard errno == EINTR else { throw ScriptFailure(script: command[0], output: String(cString: strerror(errno))) }
-    }
-    return status
+    let source = try File.open(input, O_RDONLY)
+    let sink = try File.open(output, O_WRONLY)
+    return try ChildProcess.wait(ChildProcess.spawn(command: command, descriptors: [source.number, sink.number, 2]))
+        .exitCode
 }
 
 struct ScriptFailure: Error {

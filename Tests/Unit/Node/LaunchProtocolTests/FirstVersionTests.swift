@@ -11,9 +11,7 @@ import Testing
         _ value: Value, _ golden: String, sourceLocation: SourceLocation = #_sourceLocation
     ) throws {
         let digits = golden.filter { !$0.isWhitespace }
-        let bytes = stride(from: 0, to: digits.count, by: 2).compactMap {
-            UInt8(digits.dropFirst($0).prefix(2), radix: 16)
-        }
+        let bytes = try #require(Hexadecimal.bytes(of: digits))
         #expect(value.versionedBytes == bytes, sourceLocation: sourceLocation)
         #expect(try Value(versionedBytes: bytes) == value, sourceLocation: sourceLocation)
     }
