@@ -14,7 +14,8 @@ precondition([nil, "lab", "unit"].contains(testKind), "TESTS is lab or unit")
 let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
+    // A debug build compiles file by file, and Swift 6.3 then asks for an import of CoreFoundation to read a `stat`.
+    .enableUpcomingFeature("MemberImportVisibility", .when(configuration: .release)),
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     // This pass of Swift 6.3 removes the hop back to an actor after some awaits, so the method continues unisolated.
     // `Tests/harness/lint/isolation.py` shows when it can be re-enabled. https://github.com/swiftlang/swift/issues/86083

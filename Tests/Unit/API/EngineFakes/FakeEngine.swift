@@ -21,12 +21,13 @@ public struct FakeEngine: Sendable {
         metrics: (any MetricsPort)? = nil,
         scope: EngineServer.Scope = .all, node: FakeNode = FakeNode(),
         clusterVolumes: (any ClusterVolumePort)? = nil, backups: FakeBackups = FakeBackups(),
-        endContainers: @escaping MachineEnd = { [] }, check: @escaping ServiceCheck = { _, _ in [] },
+        endContainers: @escaping MachineEnd = { [] }, check: ServiceCheck? = nil,
         _ body: @Sendable (FakeEngine) async throws -> Result
     ) async throws -> Result {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("engine-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
+        let check = check ?? { _, _ in [] }
         let images = FakeImages()
         let containers = FakeContainers(images: images)
         let engine = FakeEngine(
