@@ -127,7 +127,7 @@ struct Register {
         guard let object = try? JSONSerialization.jsonObject(with: body) as? [String: Any],
             let id = object["ID"] as? String, let version = (object["Version"] as? [String: Any])?["Index"] as? Int,
             let spec = object["Spec"] as? [String: Any], let name = spec["Name"] as? String,
-            let value = (spec["Labels"] as? [String: String])?["value"].flatMap(UInt64.init)
+            let value = (spec["Labels"] as? [String: String])?["value"].flatMap({ UInt64($0) })
         else { return nil }
         (self.id, self.version, self.value, self.name) = (id, version, value, name)
         data = spec["Data"] as? String ?? ""

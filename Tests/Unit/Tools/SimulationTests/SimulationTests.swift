@@ -19,8 +19,8 @@ import Testing
         if: runsManySeeds, "takes minutes in a debug build: set SEEDS=50, or use make test")
 
     private static var seeds: [UInt64] {
-        if let seed = environment["SEED"].flatMap(UInt64.init) { return [seed] }
-        return Array(1...(environment["SEEDS"].flatMap(UInt64.init) ?? 100))
+        if let seed = environment["SEED"].flatMap({ UInt64($0) }) { return [seed] }
+        return Array(1...(environment["SEEDS"].flatMap { UInt64($0) } ?? 100))
     }
 
     private func run(_ seed: UInt64, faultSeconds: Int) -> SimulationResult {
