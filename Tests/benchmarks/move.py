@@ -154,6 +154,8 @@ def check_data(task, reference, node):
     root = task.lab.data(node, VOLUME)
     changes = run(
         "rsync", "-aHAX", "--checksum", "--dry-run", "--itemize-changes", "--delete", "--numeric-ids", "--modify-window=-1",
+        # Each node keeps its own count in this attribute.
+        "--filter=-x trusted.swarm.refreshes",
         f"--exclude=/{writer.BUSY}", f"--exclude=/{writer.JOURNAL}", f"{reference}/", f"{root}/", timeout=COPY_SECONDS).splitlines()
     if changes:
         raise Fault(f"rsync finds {len(changes)} differences on {node}, such as: {'; '.join(changes[:5])}")
