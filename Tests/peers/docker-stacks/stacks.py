@@ -268,6 +268,8 @@ def asked(file):
 
 
 def record(folders):
+    for folder in folders:
+        if not folder.is_dir(): sys.exit(f"{folder} is missing, and its recorded answers would be lost: provide it first")
     lines = [f"# {version()}, recorded by stacks.py: a file, then what is asked for, each field with its hash."]
     for file in sorted(file for folder in folders for file in pathlib.Path(folder).glob("*.yml")):
         try: config, requests = asked(file)
