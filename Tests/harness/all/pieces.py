@@ -105,6 +105,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("power", "Tests/machines/power/power.sh", 600, ("bench-deps",)),
         Piece("runtimes", runtimes, 300, ("bench-deps",), frozenset({"runtime-bench"})),
         Piece("clone", f"Tests/harness/runners/clone.sh {PROGRAMS}", 90),
+        Piece("debug", "swift build --build-tests", 1500),
         Piece("demo", f"{demo} {PROGRAMS}", 120),
         Piece("demo/unoptimized", f"deploy/build/build.sh --unoptimized && {demo} .build/unoptimized", 1200),
         Piece("dashboard", dashboard, 300, ("client-deps",)),
