@@ -163,7 +163,7 @@ unit_tests() {
     # Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
     # separate process.
     waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-    # Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
+    # Among parallel tests, one that awaits resumes only after those that occupy the threads meanwhile. That can take
     # longer than the product's timeouts, so the tests of modules with async tests run one after the other.
     awaiting=$(grep -rlE 'func .*\basync\b' Tests/Unit/*/*Tests | cut -d / -f 4 | sort -u | grep -vx SimulationTests)
     run "namespaces" 150 --filter "$waiting" &
