@@ -275,9 +275,6 @@ extension Mount {
     /// The name of its volume, if that stands for a relative folder.
     fileprivate var folderVolume: String? { folderName.flatMap { $0.contains(VolumeName.folderInfix) ? $0 : nil } }
 
-    /// Whether both ends of a bind are named like files.
-    fileprivate var namesFile: Bool { boundPath?.namesFile == true && target.namesFile }
-
     /// Whether a task with this mount can create the source of another bind.
     public func mayCreate(_ wanted: String) -> Bool {
         guard case .bind(let path, _, let creates) = source else { return false }
@@ -288,10 +285,4 @@ extension Mount {
 extension String {
     /// Whether the path is the folder's, or below it.
     fileprivate func isInside(_ folder: String) -> Bool { pathNames.starts(with: folder.pathNames) }
-
-    /// Whether the path ends like that of a file: `app.conf`, but not `conf.d` or `.cache`.
-    public var namesFile: Bool {
-        let name = pathNames.last ?? ""
-        return !name.hasSuffix(".d") && name.dropFirst().contains(".")
-    }
 }

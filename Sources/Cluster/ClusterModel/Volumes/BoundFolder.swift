@@ -66,9 +66,18 @@ extension ServiceSpec {
 extension Mount {
     /// The source of a bind; nil for other mounts.
     public var boundPath: String? { if case .bind(let path, _, _) = source { path } else { nil } }
+
+    /// Whether both ends of a bind are named like files.
+    public var namesFile: Bool { boundPath?.namesFile == true && target.namesFile }
 }
 
 extension String {
     /// An absolute path without `.`, `..`, and repeated or trailing slashes.
     public var plainPath: String { "/" + pathNames.joined(separator: "/") }
+
+    /// Whether the path ends like that of a file: `app.conf`, but not `conf.d` or `.cache`.
+    public var namesFile: Bool {
+        let name = pathNames.last ?? ""
+        return !name.hasSuffix(".d") && name.dropFirst().contains(".")
+    }
 }
