@@ -106,6 +106,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case jobTimeout
     /// ``BoundFolder``, ``ClusterTask/createdFolders`` and ``DataLoss/isFolder``.
     case boundFolder
+    /// ``ServiceProcedure/edition`` and ``ServiceProcedure/appliesUserNamespace``.
+    case fileReading
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -121,6 +123,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .fileReading: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
@@ -139,7 +142,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         if since < EngineVersion(0, 3, 0) { return 3 }
         if since < EngineVersion(0, 5, 0) { return 4 }
         if since < EngineVersion(0, 6, 0) { return 5 }
-        return since < EngineVersion(0, 7, 0) ? 6 : 7
+        if since < EngineVersion(0, 7, 0) { return 6 }
+        return since < EngineVersion(0, 8, 0) ? 7 : 8
     }
 
     /// The format of the newest feature. A state in this format already allows every feature.
@@ -215,6 +219,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .demand: "a demand for --userns, --pids or --egress"
         case .dismissedAdvice: "the dismissal of advice"
         case .sourceEdition: "the edition of a followed stack"
+        case .fileReading: "the edition of a deployed stack"
         case .stackVariable: "a stored variable of a stack"
         case .quote: "an error that quotes a command"
         case .sentForm: "the form in which a spec was sent"

@@ -37,10 +37,22 @@ public struct ServiceProcedure: Hashable, Sendable {
     public var hook: Hook?
     /// Those that are not plain. The service's label lists all.
     public var dependencies: [Dependency] = []
+    /// The year of its files' edition; may be empty.
+    public var edition = ""
+    /// Whether a `userns_mode: auto` that the service lacks is an edit, and applies at once. Otherwise the files may have
+    /// had it since a version that ignored it, so it waits for the tasks' next change.
+    public var appliesUserNamespace = false
 
     public init(service: String) { self.service = service }
 
-    public var isEmpty: Bool { hook == nil && dependencies.isEmpty }
+    public var isEmpty: Bool { self == ServiceProcedure(service: service) }
+
+    /// The procedure for a cluster that cannot store ``StoredFeature/fileReading``.
+    public var withoutFileReading: ServiceProcedure {
+        var result = self
+        (result.edition, result.appliesUserNamespace) = ("", false)
+        return result
+    }
 }
 
 extension ServiceProcedure: StructMessage {
@@ -50,6 +62,9 @@ extension ServiceProcedure: StructMessage {
         try coder.field(1, "service", &service)
         try coder.field(2, "hook", &hook)
         try coder.list(3, "dependencies", &dependencies)
+        try coder.field(4, "edition", &edition)
+        try coder.field(5, "applies_user_namespace", &appliesUserNamespace)
+        coder.uses(.fileReading, if: !edition.isEmpty || appliesUserNamespace)
         coder.uses(.deployment, if: true)
     }
 }

@@ -10,7 +10,7 @@ import Testing
         var transaction = made.transaction().encoded()
         transaction[0] = 9
         let error = #expect(throws: MessageError.self) { try Transaction(encoded: transaction) }
-        #expect(error?.description.contains("format version 9 is newer than 7") == true)
+        #expect(error?.description.contains("format version 9 is newer than 8") == true)
 
         var object = made.object().encoded()
         object[0] = 200
