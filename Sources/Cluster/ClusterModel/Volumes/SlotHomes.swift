@@ -27,9 +27,13 @@ extension ServiceSpec {
     /// The tie that applies if the tasks have volumes that are local directories.
     public var localVolumeTie: VolumeTie {
         if let label = labels[SlotHomes.label] { return label == "true" ? .firm : .none }
-        guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService,
-            labels[Rebalance.label] == nil
-        else { return .none }
+        guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService else { return .none }
+        if labels[Rebalance.label] != nil {
+            // An edition sets the label too, but never for the writer of a named volume. Others keep their data.
+            let stores = task.container.mounts.filter { $0.folderName != nil || $0.boundPath != nil && !$0.readOnly }
+            if stores.contains(where: { $0.folderName != nil && !$0.readOnly }) { return .none }
+            if !stores.isEmpty { return .preferred }
+        }
         return replicas > 1 ? .preferred : .firm
     }
 

@@ -3,7 +3,7 @@ public import ClusterState
 public import Primitives
 
 /// Moves tasks to the nodes where a new deployment would place them: on request, and for services with automatic
-/// rebalancing once nothing has changed for a while.
+/// rebalancing once nothing has changed for a while. The latter skips services that would leave volumes behind.
 ///
 /// This is the only writer of `Service.rebalance`, except for a requested start, and of the successors of moved tasks.
 public struct RebalanceLoop: HandoverLoop {
@@ -58,7 +58,8 @@ public struct RebalanceLoop: HandoverLoop {
         looks[service.id] = now
         let isIdle = !service.isRollingOut && !service.isUpdatePaused && !tables.wouldFailAgain(service, now: now)
         // Check periodically: other services' tasks may free up room without waking this service.
-        guard isIdle, StoredFeature.refusal(of: [.rebalance], in: tables) == nil,
+        guard isIdle, tables.volumeTie(of: service) == .none,
+            StoredFeature.refusal(of: [.rebalance], in: tables) == nil,
             !RebalancePlan(of: service, tables, limit: 1, now: now).moves.isEmpty
         else { return now + pause }
         var updated = service

@@ -5,6 +5,7 @@ import Primitives
 extension UpdatePass {
     /// Exchanges new tasks that find no room next to their old ones for prepared successors, which may use the old task's
     /// room. A version that fits nowhere still leaves the old task running. See ``UpdateOrder/fallbackLabel``.
+    /// A new task is also exchanged if it lacks an anonymous volume whose first write was reported after its creation.
     ///
     /// - Returns: whether the update's next step has to wait.
     mutating func fallBackToStopFirst(_ random: inout SeededRandom) -> Bool {
@@ -15,11 +16,17 @@ extension UpdatePass {
         // A slot that has found room frees its old task's soon. On other nodes, that does not help a global service.
         let isAnyPlaced = overlapping.contains { !$0.current[0].isUnassigned }
         let before = batch.count
-        for slot in overlapping where slot.current[0].findsNoNode && !batch.isFull {
+        let handsOn = !overlapping.isEmpty && tables.handsOnVolumes(service)
+        for slot in overlapping where (handsOn || slot.current[0].findsNoNode) && !batch.isFull {
             let task = slot.current[0]
-            if isAnyPlaced && task.nodeID == nil || !tables.canPrepareSuccessors { continue }
-            guard lacksRoom(task) else {
-                progress.wake(at: now + OrchestrationLimits.freedRoomInterval)
+            guard tables.canPrepareSuccessors else { break }
+            if !handsOn {
+                if isAnyPlaced && task.nodeID == nil { continue }
+                guard lacksRoom(task) else {
+                    progress.wake(at: now + OrchestrationLimits.freedRoomInterval)
+                    continue
+                }
+            } else if hasWrittenOwnVolume(task) {
                 continue
             }
             let successor = TaskFactory.task(
@@ -29,8 +36,14 @@ extension UpdatePass {
             batch.add(checked + [.create(.task(successor))])
         }
         guard batch.count != before else { return false }
-        write(.updating, "update in progress: tasks are stopped first, because no node has room for a second one")
+        let reason = handsOn ? "each hands its volume on to the next one" : "no node has room for a second one"
+        write(.updating, "update in progress: tasks are stopped first, because \(reason)")
         return true
+    }
+
+    /// Nodes name an anonymous volume after its first task, and report it once it is written.
+    private func hasWrittenOwnVolume(_ task: ClusterTask) -> Bool {
+        task.nodeID.flatMap { tables.nodes[$0] }?.volumes.contains { $0.name.hasPrefix("\(task.id)-") } == true
     }
 
     /// Whether the task fits no node, and no stopping task is about to change that.
