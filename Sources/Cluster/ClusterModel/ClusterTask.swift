@@ -321,7 +321,7 @@ public struct ContainerStatus: Hashable, Sendable {
     public var runningSince: Timestamp?
     /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
     public var exposedPort: UInt16 = 0
-    /// The TCP ports at which clients reach the program, sorted. Updated only while the task serves.
+    /// The TCP ports at which clients reach the program, sorted. Updated while the task serves or awaits its first check.
     public var listeningPorts: [UInt16] = []
 
     public init(

@@ -21,6 +21,9 @@ public enum TaskCause: String, CauseKind {
     /// Its program listens, but not where a route or its published ports lead. That holds nothing up; the message has the
     /// ports.
     case portUnused = "port-unused"
+    /// Its program has yet to listen at a port that its image exposes. Only hooks and set-up services wait for that. The
+    /// subject lists the ports, separated by commas.
+    case portUnopened = "port-unopened"
 
     /// The spec and the image do not describe a container that a node could create.
     case invalidSpec = "invalid-spec"
@@ -34,6 +37,8 @@ public enum TaskCause: String, CauseKind {
     case unhealthy
     case outOfMemory = "out-of-memory"
     case nonZeroExit = "non-zero-exit"
+    /// Its program exited with 0 because a user stopped its container.
+    case stopped
 
     /// A restarted swarmd found neither the container nor its exit status, as after a power cut.
     case containerLost = "container-lost"

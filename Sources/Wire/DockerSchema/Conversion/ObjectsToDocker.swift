@@ -137,7 +137,8 @@ extension Docker.TaskStatus {
         ContainerStatus = status.container.map { container in
             Docker.ContainerStatus(
                 ContainerID: container.containerID, PID: container.pid, ExitCode: container.exitCode ?? 0,
-                Health: container.health == .none ? nil : container.health.dockerName, Ready: container.isReady)
+                Health: container.health == .none ? nil : container.health.dockerName, Ready: container.isReady,
+                ListeningPorts: task.measuredPorts)
         }
         let hostPorts = task.ports.filter { $0.mode == .host }
         PortStatus = Docker.PortStatus(Ports: hostPorts.map(Docker.PortConfig.init).nonEmpty)

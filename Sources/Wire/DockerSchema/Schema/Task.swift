@@ -43,6 +43,8 @@ extension Docker {
         public var Health: String?
         /// Not in Docker's API: whether the task is ready for clients, if it is running and has a readiness probe.
         public var Ready: Bool?
+        /// Not in Docker's API: the TCP ports at which clients reach the program, if its node measures them.
+        public var ListeningPorts: [UInt16]?
     }
 
     public struct PortStatus: Codable, Hashable, Sendable {
