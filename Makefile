@@ -35,7 +35,7 @@ FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
 # Packages needed to build and run.
 DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev pkg-config iproute2 nftables util-linux procps busybox-static curl python3
-DEPS += node-xterm libzstd-dev liblzma-dev libbz2-dev zlib1g-dev libyaml-dev g++ binutils git ca-certificates
+DEPS += node-xterm libzstd-dev liblzma-dev libbz2-dev zlib1g-dev libyaml-dev g++ binutils git ca-certificates libjemalloc2
 # Servers and tools that `make test` uses.
 BASIC_TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump bind9-dnsutils apache2-utils restic xz-utils zstd bzip2
 BASIC_TEST_DEPS += haproxy pebble openssl python3-gunicorn conntrack xfsprogs btrfs-progs openssh-client tzdata gnupg gpgv
@@ -126,7 +126,7 @@ build: check-tools ## Build swarmd, swarmctl and container-init, optimized.
 .PHONY: programs
 programs: check-tools
 	@if [ $(BUILT) = $(RELEASE) ]; then $(SWIFT_RELEASE); else \
-	    echo "Building without optimization, which takes half as long. These programs are slow: 'make build' makes the real ones."; \
+	    echo "Building without optimization, which is much faster. These programs are slow: 'make build' makes the real ones."; \
 	    $(SWIFT_RELEASE) --unoptimized; fi
 
 .PHONY: build-arm64

@@ -37,5 +37,8 @@ precompile_headers() {
     options+=(-Xcxx -include-pch -Xcxx "$header.pch")
 }
 
+# The compiler is faster with this allocator. The loader prints an error if it is not installed.
+[ -n "$(env LD_PRELOAD=libjemalloc.so.2 true 2>&1)" ] || export LD_PRELOAD=${LD_PRELOAD:-libjemalloc.so.2}
+
 precompile_headers "$@"
 exec swift build "${options[@]}" "$@"

@@ -221,7 +221,9 @@ unit_tests() {
             { run SwarmCommandsTests-$lane 200 --no-parallel --filter "^SwarmCommandsTests\.($tests)"; echo SwarmCommandsTests-$lane; } &
         done
         for lane in 1 2; do
-            for module in $(sed -n "$lane~2p" <<<"$others"); do
+            for module in $others; do
+                # The lane that is free first takes the next module.
+                mkdir "$work/$module.taken" 2>/dev/null || continue
                 run "$module" 200 --no-parallel --filter "^$module\." --skip "$waiting"
                 echo "$module"
             done &
