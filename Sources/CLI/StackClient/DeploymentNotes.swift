@@ -84,6 +84,9 @@ package final class DeploymentNotes: Sendable {
 extension DeploymentNotes.State {
     /// Describes what is done and what is not, and how to continue or roll back.
     var text: String {
+        if isUndoing, isLeftToLeader {
+            return "interrupted: the leader goes on with the rollback, and `swarmctl stack status \(stack)` shows it"
+        }
         if isUndoing {
             return "interrupted while stack \(stack) was being rolled back" + (wayBack.map { ": \($0)" } ?? "")
         }

@@ -51,6 +51,11 @@ extension EngineClient {
     package func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: Waiting) async throws {
         guard let back = try await succession(ofStack: name, returningTo: number) else { return }
         let conflicts = try await back.volumes.conflicts(self)
+        for service in back.volumes.changedImages where conflicts.isEmpty {
+            output.warning(
+                "\(service) returns to another image, and its data stays as it is. If that image cannot read the data, "
+                    + "deploy the present one again, or restore a backup")
+        }
         if conflicts.isEmpty { return try await back.volumes.awaitFormerWriters(self, wait) }
         let lines = conflicts.map { conflict -> String in
             let former = conflict.formerName

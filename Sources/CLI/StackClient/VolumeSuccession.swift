@@ -24,6 +24,8 @@ struct VolumeSuccession {
     private(set) var handovers: [Handover] = []
     /// The volumes that a wanted service can write to and could not before.
     private(set) var gained: Set<String> = []
+    /// The sorted names of the services that keep a volume, and get another image.
+    let changedImages: [String]
     private let wantedNames: Set<String>
 
     /// - Parameters:
@@ -33,6 +35,13 @@ struct VolumeSuccession {
         self.stack = stack
         let names = Set(wanted.compactMap(\.Name))
         wantedNames = names
+        changedImages = wanted.filter { spec in
+            guard let old = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate,
+                let new = spec.TaskTemplate
+            else { return false }
+            return old.ContainerSpec?.Image != new.ContainerSpec?.Image
+                && !old.writableVolumes.isDisjoint(with: new.writableVolumes)
+        }.compactMap(\.Name).sorted()
         var gains: [(volume: String, service: String, writer: VolumeWriter)] = []
         for spec in wanted {
             let had = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate?.writableVolumes ?? []

@@ -46,6 +46,8 @@ public struct DeploymentReport: Codable, Hashable, Sendable {
     /// How many of the leader's events the client has read. Until it has read the last one, the report only renews the
     /// deployment, unless it has a cause: that stops the plan.
     public var SeenEvents: Int?
+    /// Whether the client waits for a rollback that the leader takes over.
+    public var FollowsRollback: Bool?
 
     /// - Parameter deployment: any turn but `released` asks for the turn.
     public init(_ deployment: StoredDeployment) {
@@ -194,6 +196,8 @@ public struct DeploymentView: Codable, Hashable, Sendable {
     public var CanRetry: Bool?
     /// The services whose former version is still starting after the rollback; nil if there are none.
     public var Restoring: [String]?
+    /// What the rollback has undone, what it has left, and why; nil if it has left nothing.
+    public var PartialRollback: String?
     /// The ID of the failed deployment that this one retries.
     public var RetryOf: String?
     public var Steps: [DeploymentStepView]
@@ -224,6 +228,13 @@ public struct DeploymentView: Codable, Hashable, Sendable {
         Message = deployment.message.isEmpty ? nil : deployment.message
     }
 
+    /// The names of the services with data whose own rollback is in this state.
+    public func rollbacks(_ state: StoredDeployment.Step.State) -> [String] {
+        Steps.filter { $0.Kind == "\(StoredDeployment.Step.Kind.rollback)" && $0.State == "\(state)" }
+            .map(\.Subject).filter { !$0.isEmpty }
+    }
+
+    public var isRollingBack: Bool { Phase == "\(StoredDeployment.Phase.rollingBack)" }
     public var isFinished: Bool { EndedAt != nil }
     public var hasTurn: Bool { Turn == "\(StoredDeployment.Turn.held)" }
     public var isQueued: Bool { Turn == "\(StoredDeployment.Turn.queued)" }

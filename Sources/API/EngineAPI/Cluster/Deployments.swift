@@ -56,7 +56,7 @@ extension EngineAPI {
         if let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
         let queue = DeploymentQueue(ofStack: name, in: tables)
         let found = queue.all.reversed().filter { $0.id.description.hasPrefix(id ?? "") }
-        return try Reply.json(found.map { view(of: $0, in: queue) })
+        return try Reply.json(found.map { view(of: $0, in: queue, tables) })
     }
 
     fileprivate func accept(_ report: DeploymentReport, of stack: String) async throws -> Response {
@@ -65,7 +65,8 @@ extension EngineAPI {
         let seen = max(0, report.SeenEvents ?? 0)
         try await writeBesideLeader { tables in
             if let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
-            return try DeploymentQueue(ofStack: stack, in: tables).accept(claimed, seenEvents: seen, now: cluster.now())
+            return try DeploymentQueue(ofStack: stack, in: tables).accept(
+                claimed, seenEvents: seen, followsRollback: report.FollowsRollback == true, now: cluster.now())
         }
         let tables = try await managerTables()
         // The leader deletes the record of a stack without services as soon as it has succeeded.
@@ -125,9 +126,13 @@ extension EngineAPI {
         }
     }
 
-    private func view(of deployment: StoredDeployment, in queue: DeploymentQueue) -> DeploymentView {
+    private func view(of deployment: StoredDeployment, in queue: DeploymentQueue, _ tables: ClusterTables)
+        -> DeploymentView
+    {
         var view = DeploymentView(deployment, showsTexts: caller.rights.mayDeploy(deployment.stack))
         if deployment.turn == .queued { view.Ahead = queue.ahead(of: deployment).map(DeploymentView.Holder.init) }
+        view.PartialRollback = deployment.partialRollback(in: tables)
+        if !deployment.isFinished, let text = view.PartialRollback { view.Message?.append("\n" + text) }
         view.Overtaken = queue.overtaken(deployment)
         view.CanRetry = queue.obstacle(toRetrying: deployment) == nil
         if case let names = queue.restoring(after: deployment, now: cluster.now()), !names.isEmpty {
@@ -139,8 +144,11 @@ extension EngineAPI {
     /// The view for a client that follows the deployment: the events after the first `count`, in place of all that follows
     /// from them.
     func brief(_ deployment: StoredDeployment, in tables: ClusterTables, eventsAfter count: Int) -> DeploymentView {
-        var view = view(of: deployment, in: DeploymentQueue(ofStack: deployment.stack, in: tables))
+        var view = view(of: deployment, in: DeploymentQueue(ofStack: deployment.stack, in: tables), tables)
         (view.Steps, view.Warnings, view.Log) = ([], nil, nil)
+        if deployment.phase == .rollingBack, deployment.client == .detached {
+            view.Message = "the leader rolls it back, and `swarmctl stack wait \(deployment.stack)` tells the outcome"
+        }
         view.Events = deployment.events.enumerated().dropFirst(count).map { index, event in
             var event = event
             if let service = event.service.flatMap({ tables.services[$0] }),

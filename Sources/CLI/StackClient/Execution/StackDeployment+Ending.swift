@@ -38,7 +38,19 @@ extension StackDeployment {
         var failure = cause
         // The offered commands need the waiting task, so only a stated `--on-failure` takes it away.
         if cause.awaitsChoice, policy.onFailure == nil { undoes = false }
-        let (outcome, error) = await end(.failed(cause.deploymentCause, hasChanges: returnPoint != nil), after: cause)
+        var (outcome, error) = await end(.failed(cause.deploymentCause, hasChanges: returnPoint != nil), after: cause)
+        var partial: String?
+        if let view = (error as? DeploymentEnded)?.view, view.isRollingBack || view.RolledBack {
+            (outcome, error, partial) = await EngineClient.$record.withValue(nil) { await followRollback(view) }
+        }
+        if [.restoring, .rolledBack].contains(outcome) || partial != nil {
+            failure.message = Ending.undone(failure.message)
+        }
+        if let partial {
+            failure.message += "\n" + partial + (error.map { "\nThe stack does not work yet: \($0)" } ?? "")
+            failure.disconnection = nil
+            return .failed(failure)
+        }
         let (reason, number) = (error.map { "\($0)" } ?? "", returnPoint ?? 0)
         switch outcome {
         case .kept, .unpruned, .pruningFailed:
@@ -76,6 +88,32 @@ extension StackDeployment {
         // The daemon has answered since.
         failure.disconnection = nil
         return outcome == .rollbackFailed(isDue: true) ? .rollbackDue(failure) : .failed(failure)
+    }
+
+    /// - Returns: also the leader's words, if the stack has not returned as a whole.
+    private mutating func followRollback(_ first: DeploymentView) async -> (Ending.Outcome, (any Error)?, String?) {
+        adoptRecord()
+        notes.undo()
+        notes.leaveToLeader()
+        say("Rolling back stack \(plan.name)")
+        let view: DeploymentView
+        do { view = try await awaitLeadersRollback(first) } catch { return (.restoring, error, nil) }
+        guard view.isFinished else {
+            let text = "The leader goes on with the rollback: `swarmctl stack wait \(plan.name)` tells its outcome."
+            return (.restoring, nil, view.PartialRollback ?? text)
+        }
+        // It was refused, cancelled or taken over, which the end of its message says.
+        guard view.RolledBack, view.cause != .cancelled, view.rollbacks(.pending).isEmpty else {
+            return (.yielded, nil, String(view.Message?.split(separator: "\n").last ?? ""))
+        }
+        do {
+            _ = try await perform(.awaitServices, after: nil)
+            if view.HasPlan != true { _ = try await perform(.removeCreatedObjects, after: nil) }
+            return (.rolledBack, nil, view.PartialRollback)
+        } catch {
+            let isLate = (error as? CommandFailure)?.status == .timedOut
+            return (isLate ? .restoring : .rollbackFailed(isDue: false), error, view.PartialRollback)
+        }
     }
 
     private var returnPoint: UInt64? { if case .revision(let number) = memory { number } else { nil } }

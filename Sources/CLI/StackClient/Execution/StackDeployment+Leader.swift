@@ -132,7 +132,7 @@ extension StackDeployment {
         }
     }
 
-    private func outlastingElection(_ request: () async throws -> DeploymentView) async throws -> DeploymentView {
+    func outlastingElection(_ request: () async throws -> DeploymentView) async throws -> DeploymentView {
         let deadline = ContinuousClock.now + DeploymentLimits.clientTimeout
         while true {
             do { return try await request() } catch let failure as CommandFailure {

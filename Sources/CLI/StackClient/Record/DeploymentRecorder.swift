@@ -230,7 +230,7 @@ package final class DeploymentRecorder: CommandRecord {
             if !state.wantsTurn { state.loseTurn() }
             state.draft.clip()
             var report = DeploymentReport(state.draft)
-            report.SeenEvents = state.events
+            (report.SeenEvents, report.FollowsRollback) = (state.events, true)
             return (state.draft.stack, report)
         }
         guard let sent = next else { return nil }
@@ -284,7 +284,7 @@ package final class DeploymentRecorder: CommandRecord {
         }
         state.withLock { state in
             (state.draft.phase, state.draft.cause) = (.rollingBack, Cause(failure.deploymentCause))
-            state.draft.message = Self.masked(failure.message, state.secrets)
+            state.draft.message = Self.masked(DeploymentMachine.Ending.undone(failure.message), state.secrets)
         }
         mark(.rollback, "", .running)
     }

@@ -169,6 +169,9 @@ extension ClusterTables {
                 endpoints[index].aliases = wanted.aliases
             }
         }
+        if !endpoints.isEmpty, let service, isWithdrawn(service) {
+            for index in endpoints.indices { endpoints[index].ports = [] }
+        }
         if !endpoints.isEmpty, followsUnhealthy(task) {
             for index in endpoints.indices { endpoints[index].followsUnhealthy = true }
         }

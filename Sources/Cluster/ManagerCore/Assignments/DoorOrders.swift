@@ -26,7 +26,7 @@ struct DoorOrders: Hashable, Sendable {
             content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
         }
         let confined = Set(services.filter(\.spec.task.isConfined).compactMap(\.spec.stack))
-        content += services.map { service in
+        content += services.filter { !tables.isWithdrawn($0) }.map { service in
             var site = SiteOrder(service, tables)
             // Entry nodes keep the wildcards of these stacks off the hosts of others.
             if let stack = service.spec.stack, confined.contains(stack) { site.labels[ClusterTask.stackLabel] = stack }

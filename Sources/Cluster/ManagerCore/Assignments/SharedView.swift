@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 /// The assignments that all nodes of a network share: its endpoints, and the overlay address of every node.
@@ -79,6 +80,7 @@ struct SharedView: Sendable {
             if before.virtualIPs != after.virtualIPs || before.spec.task.networks != after.spec.task.networks
                 || before.spec.keepsClientAddress != after.spec.keepsClientAddress
                 || before.spec.memberGroup != after.spec.memberGroup
+                || tables.isWithdrawn(before) != tables.isWithdrawn(after)
                 || before.spec.disconnect(.replaceAfter) != after.spec.disconnect(.replaceAfter)
                 || Disconnect.allCases.contains(where: { before.spec.labels[$0.label] != after.spec.labels[$0.label] })
             {
@@ -89,7 +91,7 @@ struct SharedView: Sendable {
             changedServers.insert(service.id)
             let hasAliases = service.spec.task.networks.contains { !$0.aliases.isEmpty }
             if !service.virtualIPs.isEmpty || service.spec.keepsClientAddress || hasAliases
-                || service.spec.memberGroup != nil
+                || service.spec.memberGroup != nil || service.spec.needsIngress
             {
                 noteTasks(of: service.id, tables)
             }
@@ -110,6 +112,10 @@ struct SharedView: Sendable {
             // A task on a down node serves as long as its lease is granted.
             for lease in Set(before.leases).symmetricDifference(after.leases) {
                 noteTasks(of: lease.slot.service, tables)
+            }
+        case (.deployment(let before), .deployment(let after)):
+            for name in Set(before.withdrawnServices).symmetricDifference(after.withdrawnServices) {
+                if let service = tables.service(named: name) { noteTasks(of: service.id, tables) }
             }
         case (nil, nil):
             // Changes were lost: recheck everything in the view and everything in the tables.

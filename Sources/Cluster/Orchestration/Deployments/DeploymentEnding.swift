@@ -20,7 +20,7 @@ struct DeploymentEnding {
     /// The parts of the transaction that ends the deployment.
     private struct Closing {
         var record: StoredDeployment
-        var revisions: [Change] = []
+        var changes: [Change] = []
         var objects: [ObjectKey] = []
     }
 
@@ -93,12 +93,15 @@ struct DeploymentEnding {
                 text += "\nNothing was rolled back, as that would undo the other deployment too."
             }
         case .unclaimed, .rollbackFailed: text += "\nThe rollback failed: \(reason)"
-        case .restoring, .rolledBack: text += "\nThe stack was rolled back to revision \(deployment.returnTo ?? 0)."
+        case .restoring, .rolledBack:
+            ended.isRolledBack = true
+            let whole = "The stack was rolled back to revision \(deployment.returnTo ?? 0)."
+            text += "\n" + (ended.partialRollback(in: tables) ?? whole)
         }
         if isClaimed { (ended.client, ended.isRolledBack) = (.detached, ending.outcome == .rolledBack) }
         ended.finish(cause, text, now: now)
         return PlanCleanup(deployment: deployment, tables: tables, now: now)
-            .transaction(ending: ended, with: closing.revisions, removing: closing.objects, random: &random)
+            .transaction(ending: ended, with: closing.changes, removing: closing.objects, random: &random)
     }
 
     private func move(_ step: Ending.Step, _ closing: inout Closing, random: inout SeededRandom) throws(Failure) -> Move
@@ -109,13 +112,13 @@ struct DeploymentEnding {
             let steps = StackRollback.steps(services: [], history: outcome(random: &random), in: tables)
             guard let first = steps.first, first.count < StateLimits.changesPerTransaction else { break }
             if steps.count > 1 { return .write(first) }
-            closing.revisions = first
+            closing.changes = first
         case .pruneObjects: closing.objects = tables.plan(of: deployment)?.surplusObjects ?? []
         case .claimRollback: return claimRollback(of: closing.record)
         case .stopWriters: return try stopWriters(random: &random)
         case .restoreServices: return try restoreServices(random: &random)
-        // `stack wait` does that: see `DeploymentQueue.restoring`.
-        case .awaitServices: break
+        // `stack wait` waits for those without data: see `DeploymentQueue.restoring`.
+        case .awaitServices: return try awaitServicesWithData(&closing, random: &random)
         case .removeCreatedObjects: closing.objects = tables.plan(of: deployment)?.createdObjects ?? []
         }
         return .done
@@ -156,12 +159,15 @@ struct DeploymentEnding {
     // MARK: Failure
 
     private func claimRollback(of failed: StoredDeployment) -> Move {
-        if deployment.phase == .rollingBack { return queue.ahead(of: deployment) == nil ? .done : .write([]) }
+        if deployment.phase == .rollingBack {
+            return deployment.turn == .held || queue.ahead(of: deployment) == nil ? .done : .write([])
+        }
         if isTakenOver || isMutant("HALF_STACK_KEPT") && deployment.phase == .applying { return .blocked(.rival) }
         var next = failed
         var step = StoredDeployment.Step(.rollback)
         (step.state, step.began) = (.running, now - deployment.meta.createdAt)
         (next.client, next.steps) = (.detached, next.steps + [step])
+        next.message = Ending.undone(next.message)
         next.enter(.rollingBack, now: now)
         return .write([.update(next)])
     }
@@ -186,7 +192,9 @@ struct DeploymentEnding {
 
     /// A renamed service must have stopped before its former self gets the volume back.
     private func stopWriters(random: inout SeededRandom) throws(Failure) -> Move {
-        let changes = try DeploymentUndo.changes(undoing: deployment, in: tables, now: now, random: &random).services
+        let undo = try GuardedUndo(deployment, in: tables, now: now)
+        if undo.forward != nil { return .done }
+        let changes = try DeploymentUndo.changes(undoing: undo.undone, in: tables, now: now, random: &random).services
         // The whole rollback is judged before its first transaction.
         _ = try rights.admitted(changes)
         let restored = changes.compactMap(\.serviceWithNewSpec?.spec).filter {
@@ -198,19 +206,51 @@ struct DeploymentEnding {
             return sharesVolume(service.spec.task)
         }
         if writers.isEmpty, stoppingTasks.contains(where: { sharesVolume($0.spec) }) { return .write([]) }
-        return try write(writers, history: [], random: &random)
+        return try write(writers, history: [], deployment, random: &random)
     }
 
     private func restoreServices(random: inout SeededRandom) throws(Failure) -> Move {
-        let (services, history) = try DeploymentUndo.changes(undoing: deployment, in: tables, now: now, random: &random)
-        return try write(services, history: services.isEmpty ? history : [], random: &random)
+        let undo = try GuardedUndo(deployment, in: tables, now: now)
+        if let service = undo.forward {
+            let changes = VolumeRivals(tables).marking([.update(.service(service), bySpec: true)])
+            return try write(changes, history: [], undo.record, random: &random)
+        }
+        let (services, history) = try DeploymentUndo.changes(
+            undoing: undo.undone, in: tables, now: now, random: &random)
+        let forgets = services.isEmpty && !undo.isOpen
+        return try write(services, history: forgets ? history : [], undo.record, random: &random)
     }
 
-    private func write(_ services: [Change], history: [Change], random: inout SeededRandom) throws(Failure) -> Move {
+    /// Other deployments may write during this wait.
+    private func awaitServicesWithData(_ closing: inout Closing, random: inout SeededRandom) throws(Failure) -> Move {
+        let undo = try GuardedUndo(deployment, in: tables, now: now)
+        var next = undo.record
+        if undo.isOpen { (next.isRolledBack, next.turn, next.client) = (true, .released, .detached) }
+        if next != deployment { return .write([.update(next)]) }
+        if undo.isOpen { return .write([]) }
+        guard deployment.changes.contains(where: { deployment.fate(of: $0.name) != nil }),
+            queue.newer(than: deployment).isEmpty
+        else { return .done }
+        // These may have failed only because a service with data was away.
+        var changes = deployment.changes.compactMap { tables.service(named: $0.name) }
+            .filter { $0.hasRolledBackByItself && $0.isUpdatePaused }
+            .map { Change.update(.service(ServiceUpdates.updated($0, to: $0.spec, now: now)), bySpec: false) }
+        if !deployment.keptServices.isEmpty {
+            changes += RevisionHistory(ofStack: deployment.stack, in: tables, now: now)
+                .changes(in: tables) { RevisionID(using: &random) }
+        }
+        let fits = StackRollback.steps(services: changes + [.update(deployment)], history: [], in: tables).count == 1
+        if fits { closing.changes = changes }
+        return .done
+    }
+
+    private func write(_ services: [Change], history: [Change], _ record: StoredDeployment, random: inout SeededRandom)
+        throws(Failure) -> Move
+    {
         guard let step = StackRollback.steps(services: services, history: history, in: tables).first else {
             return .done
         }
-        var next = deployment
+        var next = record
         next.client = .detached
         return .write(try rights.transaction(try rights.admitted(step), [.update(next)], random: &random))
     }

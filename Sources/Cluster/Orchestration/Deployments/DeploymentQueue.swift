@@ -43,12 +43,16 @@ public struct DeploymentQueue: Sendable {
     ///   - report: the deployment as its client sees it. Any turn but `released` asks for the turn, and a cause stops
     ///     the execution of its plan.
     ///   - seenEvents: how many of the leader's events the client has read.
+    ///   - followsRollback: whether the client waits for a rollback that the leader takes over.
     /// - Throws: ``Failure`` if the deployment is another author's, or the author has too many.
-    public func accept(_ report: StoredDeployment, seenEvents: Int = 0, now: Timestamp) throws(Failure) -> [Change] {
+    public func accept(_ report: StoredDeployment, seenEvents: Int = 0, followsRollback: Bool = false, now: Timestamp)
+        throws(Failure) -> [Change]
+    {
         guard var deployment = tables.deployments[report.id] else {
             var new = report
             (new.meta.createdAt, new.since, new.turn) = (now, now, .released)
             let others = take(report, into: &new, now: now)
+            handOverRollback(of: &new, isFollowed: followsRollback, now: now)
             return try room(for: new, now: now) + others + [.create(.deployment(new))]
         }
         try deployment.checkOwner(stack: report.stack, author: report.author)
@@ -59,9 +63,20 @@ public struct DeploymentQueue: Sendable {
         } else if report.isFinished || report.client == .detached && report.phase != .applying {
             deployment.events = []
         }
+        let hadClaimed = deployment.hasClaimedRollback
         let others = take(report, into: &deployment, now: now)
+        if !hadClaimed { handOverRollback(of: &deployment, isFollowed: followsRollback, now: now) }
         let isPlanObsolete = deployment.isFinished && obstacle(toRetrying: deployment) != nil
         return others + [.update(deployment)] + (isPlanObsolete ? tables.planRemovals(of: deployment.id) : [])
+    }
+
+    /// Gives the leader a rollback that could harm data, together with the turn.
+    private func handOverRollback(of deployment: inout StoredDeployment, isFollowed: Bool, now: Timestamp) {
+        guard deployment.hasClaimedRollback, !deployment.isRolledBack,
+            Set(deployment.changes.map(\.name)).isDisjoint(with: overtaken(deployment)),
+            (try? GuardedUndo(deployment, in: tables, now: now))?.isNeeded(countsSettings: isFollowed) == true
+        else { return }
+        deployment.client = .detached
     }
 
     /// - Returns: the changes of other deployments.
@@ -101,7 +116,13 @@ public struct DeploymentQueue: Sendable {
                 deployment.returnTo = deployment.returnTo ?? former.returnTo
                 inheritChanges(of: former, in: &deployment)
             }
-            former.finish(.superseded, "deployment \(deployment.id) of \(deployment.author.name) took over", now: now)
+            let text = "deployment \(deployment.id) of \(deployment.author.name) took over"
+            if former.isRolledBack, former.client == .detached {
+                let cause = former.cause?.kind(DeploymentCause.self) ?? .other
+                former.finish(cause, "\(former.message)\nDuring its rollback, \(text).", now: now)
+            } else {
+                former.finish(.superseded, text, now: now)
+            }
             changes.append(.update(former))
         }
         return changes
@@ -213,7 +234,7 @@ public struct DeploymentQueue: Sendable {
     /// A change that another command has replaced would count as the heir's, and end it.
     private func inheritChanges(of former: StoredDeployment, in heir: inout StoredDeployment) {
         for change in former.changes where change.holds(for: tables.service(named: change.name)?.spec) {
-            heir.note(change)
+            if !former.keptServices.contains(change.name) { heir.note(change) }
         }
     }
 
@@ -271,6 +292,8 @@ extension StoredDeployment {
         return stops
     }
 
+    fileprivate var hasClaimedRollback: Bool { phase == .rollingBack && turn == .held }
+
     /// Ends the deployment at a user's request. Nothing is undone.
     public mutating func cancel(by user: String, now: Timestamp) {
         finish(.cancelled, "\(user) cancelled the deployment", now: now)
@@ -286,7 +309,8 @@ extension StoredDeployment {
     /// by one of the same services: pipelines may deploy different parts of a stack. The leader goes on with a plan
     /// unless the new deployment has all its services and inherits its rollback, so that either ends whole.
     fileprivate func supersedes(_ former: StoredDeployment) -> Bool {
-        if former.isFinished { return false }
+        // Only the former deployment can take a service on trial forward again.
+        if former.isFinished || !former.names(.onTrial).isEmpty { return false }
         if isOfCommit, former.isOfCommit { return true }
         guard former.client != .attached, former.phase != .watching else { return false }
         guard former.isExecuting else { return !services.isDisjoint(with: former.services) }

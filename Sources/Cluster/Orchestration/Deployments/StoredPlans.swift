@@ -68,8 +68,8 @@ extension DeploymentQueue {
 
     /// Why the deployment cannot be retried; nil if it can. The plan of a finished deployment is kept only until then.
     public func obstacle(toRetrying deployment: StoredDeployment) -> String? {
-        guard deployment.isFinished else { return "it has not ended" }
-        guard deployment.phase == .failed else { return "it has succeeded" }
+        guard deployment.isFinished || deployment.onlyAwaitsStarts else { return "it has not ended" }
+        guard deployment.phase != .succeeded else { return "it has succeeded" }
         guard newer(than: deployment).isEmpty else { return "the stack has a newer deployment" }
         guard !deployment.isOfCommit else {
             return "it is of a commit: run `swarmctl git sync --deploy \(deployment.stack)`, or push again"
@@ -86,7 +86,7 @@ extension DeploymentQueue {
     }
 
     /// A new deployment with the plan of a failed one, based on the stack as it is now. Pass the report to
-    /// ``accept(_:seenEvents:now:)``, and the plan to ``submission(of:for:now:id:amend:)`` with a client that is detached.
+    /// ``accept(_:seenEvents:followsRollback:now:)``, and the plan to ``submission(of:for:now:id:amend:)`` with a client that is detached.
     ///
     /// - Parameter caller: a report with only the new ID and the author.
     /// - Throws: ``Failure`` `failedPrecondition` if there is an obstacle.

@@ -26,6 +26,11 @@ struct ReadinessMonitor: Hashable, Sendable {
         nextProbeAt = now + StartProbing.pause(after: 0, interval: readiness.interval)
     }
 
+    /// Whether the program's HTTP status asks for patience; nil if ``fault`` is not about a status.
+    var isUnavailable: Bool? {
+        if case .http(let http) = readiness.probe { http.isUnavailable(by: fault) } else { nil }
+    }
+
     /// - Returns: whether to run a probe now.
     mutating func onTick(now: Instant) -> Bool {
         guard askedAt == nil, let due = nextProbeAt, due <= now else { return false }

@@ -119,6 +119,8 @@ extension EngineClient {
         var printer = ProgressPrinter(isQuiet: quiet)
         defer { printer.end() }
         while !deployment.isFinished || deployment.Restoring != nil {
+            // Nothing depends on the removal of a failed first deployment's last services.
+            if deployment.ReturnTo == 0, deployment.PartialRollback != nil { break }
             let state = DeploymentText.state(of: deployment)
             printer.show("\(deployment.Stack): \(state)", problems: [])
             if limit > .zero, ContinuousClock.now - start >= limit {
@@ -178,12 +180,13 @@ package enum DeploymentText {
     package static func state(of deployment: DeploymentView) -> String {
         if deployment.isFinished {
             let rollback =
-                deployment.Restoring.map { ", rolling back: " + $0.joined(separator: ", ") } ?? ", rolled back"
+                deployment.Restoring.map { ", rolling back: " + $0.joined(separator: ", ") }
+                ?? (deployment.PartialRollback == nil ? ", rolled back" : ", rolled back in part")
             return deployment.Phase + (deployment.Cause.map { " (\($0))" } ?? "")
                 + (deployment.RolledBack ? rollback : "")
         }
         if deployment.isQueued { return "queued" + (deployment.Ahead.map { " behind \($0.ID)" } ?? "") }
-        let phase = deployment.Phase == "\(StoredDeployment.Phase.rollingBack)" ? "rolling back" : deployment.Phase
+        let phase = deployment.isRollingBack ? "rolling back" : deployment.Phase
         let step = deployment.Steps.first {
             $0.State == "\(StoredDeployment.Step.State.running)" && !$0.Subject.isEmpty
         }

@@ -1,0 +1,121 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// Reads from the tasks of a service with writable data how far its present version has come.
+struct DataService {
+    let service: Service
+    private let tasks: [ClusterTask]
+    private let now: Timestamp
+
+    /// - Returns: nil if its tasks write nothing that outlasts them.
+    init?(_ service: Service, in tables: ClusterTables, now: Timestamp) {
+        let task = service.spec.task
+        guard task.writesNamedData || task.container.hasUnnamedDatabase || tables.handsOnVolumes(service) else {
+            return nil
+        }
+        (self.service, self.now) = (service, now)
+        tasks = tables.tasks(of: service.id).filter { tables.isUpToDate($0, of: service) }
+    }
+
+    var isDatabase: Bool {
+        let container = service.spec.task.container
+        return container.runsDatabaseServer
+            || service.spec.task.writtenStores.contains { container.hasDatabaseFiles(at: $0.mount.target) }
+    }
+
+    var hasRun: Bool { service.update?.state == .completed || live.contains(where: \.status.isFullyServing) }
+
+    var hasListened: Bool {
+        live.contains(where: \.listens)
+            || service.provenPorts.map { $0.taskVersion == service.taskVersion && !$0.ports.isEmpty } == true
+    }
+
+    /// The tasks whose program runs, or may begin to before the node's next report.
+    private var live: [ClusterTask] {
+        tasks.filter { task in
+            task.desiredState == .running && !task.isUnassigned && !task.status.state.isTerminal
+                && (task.status.state >= .starting || task.status.error.isEmpty) && !task.answersWrongly
+        }
+    }
+
+    private var failures: [ClusterTask] {
+        tasks.filter { service.hasEndedBadly($0) && $0.status.cause?.isMachineLoss != true || $0.answersWrongly }
+    }
+
+    /// The live tasks, except for the restarts of failed ones since that time. A crash loop would otherwise start for ever.
+    private func attempts(before time: Timestamp) -> [ClusterTask] {
+        let failed = Set(failures.map(\.slotKey))
+        return live.filter { $0.meta.createdAt <= time || !failed.contains($0.slotKey) }
+    }
+
+    /// A time far in the future is from a wrong clock, and must not prolong a wait.
+    private func isWithin(_ period: Duration, of time: Timestamp) -> Bool { max(now - time, time - now) < period }
+
+    /// The health checks of databases already pass while they set up their data, and listen only locally.
+    private func isUp(_ task: ClusterTask) -> Bool {
+        let isChecked = task.status.container.map { $0.health == .healthy || $0.isReady == true } ?? false
+        return task.listens || task.status.isFullyServing && isChecked && !isDatabase
+    }
+
+    /// Whether a task may be setting up or converting the data.
+    ///
+    /// - Parameters:
+    ///   - verdict: when the deployment failed.
+    ///   - takesWholePeriod: whether a task that is up still counts.
+    func isStarting(after verdict: Timestamp, takesWholePeriod: Bool) -> Bool {
+        attempts(before: verdict).contains { task in
+            guard isWithin(service.spec.dataStartPeriod, of: task.startTime) else { return false }
+            return takesWholePeriod || !isUp(task)
+                || isDatabase && isWithin(service.spec.update.monitor, of: task.meta.updatedAt)
+        }
+    }
+
+    // MARK: The former version on trial
+
+    enum Trial {
+        case open, passed, failed
+    }
+
+    var hasFailedSinceRollback: Bool { service.isUpdatePaused || !failures.isEmpty }
+
+    /// One failure decides nothing: the program may need another service that is returning too.
+    ///
+    /// - Parameter firstFailure: when the leader first saw ``hasFailedSinceRollback``.
+    func trial(firstFailure: Timestamp?) -> Trial {
+        let uptime = max(service.spec.rollback.monitor, firstFailure == nil ? .zero : GuardedUndo.recoveryTime)
+        let works = live.contains { task in
+            let mustListen = task.predecessorPorts?.ports.isEmpty == false
+            return (mustListen ? isUp(task) : task.status.isFullyServing) && !isWithin(uptime, of: task.startTime)
+        }
+        let isAtRest = firstFailure == nil && tasks.allSatisfy(\.isGone)
+        if works || isAtRest, !service.isRollingOut { return .passed }
+        if let firstFailure, !isWithin(GuardedUndo.recoveryTime, of: firstFailure),
+            attempts(before: firstFailure + GuardedUndo.recoveryTime).isEmpty
+        {
+            return .failed
+        }
+        let start = tasks.map(\.meta.createdAt).min() ?? service.changedAt
+        let limit = service.spec.dataStartPeriod + uptime + GuardedUndo.recoveryTime
+        if isWithin(tasks.isEmpty ? OrchestrationLimits.rollbackOrderTimeout + limit : limit, of: start) {
+            return .open
+        }
+        return live.contains(where: \.status.isFullyServing) ? .passed : .failed
+    }
+}
+
+extension ClusterTask {
+    fileprivate var listens: Bool { status.isFullyServing && status.container?.listeningPorts.isEmpty == false }
+
+    fileprivate var answersWrongly: Bool {
+        status.statedCause?.listenerFault == .badAnswer
+    }
+
+    /// The node's time, within the bounds that the leader's clock gives.
+    fileprivate var startTime: Timestamp { max(meta.createdAt, min(status.stateSince, meta.updatedAt)) }
+}
+
+extension ServiceSpec {
+    /// The longest time for which a rollback waits for a task that starts with data.
+    var dataStartPeriod: Duration { max(startTimeout, task.container.healthcheck?.startPeriod ?? .zero) }
+}

@@ -1,0 +1,165 @@
+"""The rollback of a deployment harms no data, and leaves no service down that had worked."""
+
+import json
+
+from test_deployments import ROLLBACK, DeploymentCase, service
+
+from harness import IMAGE, slow
+from harness.forge import Repository
+
+# Version 2 converts the data, and then waits while the test's file `hold` exists.
+CONVERT = "echo $$V >/data/format; while [ $$V = 2 -a -e /test/hold ]; do sleep 0.2; done; touch /data/done-$$V"
+SERVE = "exec httpd -f -h /data"
+TOLERANT = f"{CONVERT}; {SERVE}"
+STRICT = f"[ $$(cat /data/format || echo 0) -le $$V ] || exit 1; {TOLERANT}"
+QUICK = {"update_config": {"monitor": "1s"}, "rollback_config": {"monitor": "1s"}}
+
+
+class RollbackCase(DeploymentCase):
+    def file(self, version: int, script: str, **more: object) -> dict:
+        """A stack whose `web` cannot start in version 2."""
+        image = f"{self.name}:{version}"
+        self.docker("tag", IMAGE, image)
+        deploy = QUICK | {"placement": {"constraints": ["node.hostname==n1"]}}
+        store = service(version, image=image, command=["sh", "-c", script], ports=[f"{self.port}:80"], deploy=deploy)
+        store["volumes"] = ["data:/data", f"{self.folder}:/test:ro"]
+        web = service(version, command="slep" if version == 2 else "sleep 999", deploy=QUICK, depends_on=["store"])
+        return {"x-swarm-edition": 2027, "services": {"store": store | more, "web": web}, "volumes": {"data": {}}}
+
+    def failure(self, file: dict, *words: object) -> str:
+        result = self.deploy(file, *words, must_succeed=False)
+        self.assertIn(result.status, (2, 3), result.output)
+        self.assertNotIn("paused", result.stderr)
+        return result.stderr
+
+    def upgrade(self, script: str, *words: object, **more: object) -> str:
+        self.deploy(self.file(1, script, **more))
+        return self.failure(self.file(2, script, **more), *words)
+
+    def ending(self) -> str:
+        return self.swarmctl("stack", "wait", self.name, must_succeed=False).stderr
+
+    def task_ids(self) -> list[str]:
+        return [task["ID"] for task in self.tasks(f"{self.name}_store")]
+
+
+class GuardedRollbacks(RollbackCase):
+    at_once, budget_seconds = 9, 240
+
+    def test_store_goes_forward_if_its_former_version_fails(self) -> None:
+        self.assertRegex(self.upgrade(STRICT), r"Undone: \S+_web\.\n\S+_store is at its new version again")
+        self.assertEqual((self.versions(), self.page("/format")), ({"store": "2", "web": "1"}, "2"))
+        self.assertIn(f"→ {self.name}:2", self.swarmctl("stack", "history", self.name).stdout)
+        self.assertIn(f"{self.name}_web: the update failed", self.swarmctl("status", must_succeed=False).stdout)
+
+    def test_store_returns_if_its_former_version_runs(self) -> None:
+        self.assertIn("it is at revision 1 again", self.upgrade(TOLERANT))
+        self.assertEqual((self.versions(), self.page("/format")), ({"store": "1", "web": "1"}, "1"))
+
+    def test_database_keeps_its_image_until_a_user_rolls_back(self) -> None:
+        output = self.upgrade(TOLERANT, volumes=["data:/data", "data:/var/lib/mysql"])
+        self.assertIn("_store keeps its new version", output)
+        self.assertEqual(self.versions(), {"store": "2", "web": "1"})
+        self.assertIn("_store returns to another image", self.swarmctl("stack", "rollback", self.name).stderr)
+        self.assertEqual(self.page("/format"), "1")
+
+    def test_conversion_outlasts_the_timeout(self) -> None:
+        self.write("hold", "")
+        self.assertIn("_store runs on", self.upgrade(TOLERANT, "--timeout=10s"))
+        self.assertEqual(self.versions(), {"store": "2", "web": "1"})
+        (self.folder / "hold").unlink()
+        self.assertIn("was rolled back to revision 1", self.ending())
+        self.assertEqual((self.page("/done-2"), self.page("/format")), ("", "1"))
+
+    def test_store_that_crashes_is_rolled_back_at_once(self) -> None:
+        self.assertIn("it is at revision 1 again", self.upgrade(f"[ $$V = 1 ] || exit 1; {TOLERANT}"))
+
+    def answer(self, status: int, **more: object) -> str:
+        """The message for a new version that answers with this status."""
+        (self.folder / "cgi-bin").mkdir()
+        self.write("cgi-bin/index.cgi", f'#!/bin/sh\nprintf "Status: $((V == 1 ? 200 : {status})) X\\r\\n\\r\\n"\n')
+        (self.folder / "cgi-bin/index.cgi").chmod(0o755)
+        more = {"x-http": {"host": f"p{self.port}.test", "port": 80}} | more
+        old, new = (self.file(version, "exec httpd -f -h /test", **more) for version in (1, 2))
+        new["services"]["web"] = old["services"]["web"]
+        self.deploy(old)
+        return self.failure(new, "--timeout=25s")
+
+    def test_answer_503_may_be_a_migration(self) -> None:
+        self.assertIn("_store runs on", self.answer(503))
+
+    def test_answer_500_is_rolled_back(self) -> None:
+        self.assertIn("it is at revision 1 again", self.answer(500))
+
+    @slow
+    def test_answer_500_to_a_readiness_probe_is_rolled_back(self) -> None:
+        self.assertIn("it is at revision 1 again", self.answer(500, **{"x-readiness": {"http": "80/"}}))
+
+    def test_first_start_loses_its_clients_until_a_deployment_takes_it_over(self) -> None:
+        host = f"p{self.port}.test"
+        file = self.file(2, TOLERANT, **{"x-http": {"host": host, "port": 80}})
+
+        def answers() -> list[str]:
+            curl = ("curl", "-sfm2", "--noproxy", "*", "-H", f"Host: {host}")
+            urls = [f"http://127.0.0.1:{port}/format" for port in (80, self.port)]
+            return [self.on("n1", *curl, url, must_succeed=False).text for url in urls]
+
+        self.assertIn("_store runs on without routes", self.failure(file))
+        tasks = self.task_ids()
+        self.becomes(answers, ["", ""])
+        self.assertIn("_store runs on without routes", self.ending())
+        file["services"]["web"] = service(3)
+        self.deploy(file)
+        self.becomes(answers, ["2", "2"])
+        self.assertEqual((self.task_ids(), [each["Phase"] for each in self.records()]), (tasks, ["succeeded", "failed"]))
+
+    def test_first_start_is_removed_after_its_start_period(self) -> None:
+        self.assertIn("_store runs on", self.failure(self.file(2, TOLERANT, **{"x-readiness": {"start_period": "40s"}})))
+        self.becomes(self.outcome, ("failed", "tasks-failed", True))
+        self.assertEqual(self.versions(), {})
+        self.assertNotIn(self.name, self.swarmctl("network", "ls").stdout)
+
+
+@slow
+class GuardedRollbacksOfLeaders(RollbackCase):
+    managers, budget_seconds = 3, 400
+
+    def replace_leader(self) -> None:
+        leader = self.bed.await_leader()
+        self.kill(leader)
+        self.bed.await_leader(other_than=leader)
+        self.start(leader)
+
+    def test_new_leaders_wait_for_the_conversion_and_go_forward(self) -> None:
+        self.write("hold", "")
+        self.assertIn("_store runs on", self.upgrade(STRICT, "--timeout=10s", *ROLLBACK))
+        self.replace_leader()
+        (self.folder / "hold").unlink()
+        self.becomes(self.versions, {"store": "1", "web": "1"})
+        self.replace_leader()
+        self.becomes(lambda: "_store is at its new version again" in self.ending(), True)
+        self.becomes(lambda: self.page("/done-2"), "")
+
+    def test_stack_rm_removes_a_first_start(self) -> None:
+        self.assertIn("_store runs on", self.failure(self.file(2, TOLERANT)))
+        self.swarmctl("stack", "rm", self.name)
+        self.assertEqual((self.versions(), self.outcome()[0]), ({}, "failed"))
+
+    def test_commit_goes_forward_too(self) -> None:
+        forge = self.start_forge()
+        repository = Repository(forge.folder / self.name)
+        self.swarmctl("image", "push", IMAGE)
+
+        def commit(version: int) -> str:
+            file = self.file(version, STRICT, image=IMAGE, ports=[], volumes=["data:/data"], deploy=QUICK)
+            return repository.commit({"compose.yml": json.dumps(file)})
+
+        commit(1)
+        self.swarmctl("git", "follow", self.name, forge.url(self.name), "--interval=2s")
+        self.swarmctl("stack", "wait", self.name)
+        commit(2)
+        self.becomes(self.outcome, ("failed", "tasks-failed", True))
+        self.assertEqual(self.versions(), {"store": "2", "web": "1"})
+        self.assertIn("_store is at its new version again", self.ending())
+        commit(3)
+        self.becomes(self.versions, {"store": "3", "web": "3"})
