@@ -9,6 +9,7 @@ struct Deployers {
     /// The deployment that follows the faults, and has to succeed.
     var last: DeploymentID?
     var calmSince: Microseconds?
+    var conversions = ConversionChecker()
 }
 
 /// Users deploy two stacks with hooks and dependencies, change their services by hand, cancel and retry.
@@ -133,7 +134,12 @@ extension Simulation {
             if !isJob, chance.percent(40) { part.hook = Self.jobImage }
             parts.append(part)
         }
-        return StackWish(stack: stack, release: nextValue(), parts: parts)
+        let release = nextValue()
+        // The seed itself chooses the runs with a store, so that the others draw the same numbers with and without it.
+        if options.seed % 7 < 3, let index = parts.firstIndex(where: { $0.name == "shop_db" }) {
+            parts[index].image = "\(options.seed % 7 == 0 ? ConversionChecker.databaseImage : "store"):\(release)"
+        }
+        return StackWish(stack: stack, release: release, parts: parts)
     }
 
     // MARK: Calm phase
@@ -170,6 +176,7 @@ extension Simulation {
     func checkDeployments(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
         guard options.deployments > 0 else { return }
         if isTraced { for line in changes.compactMap(\.deploymentStory) { trace(line) } }
+        try deployers.conversions.check(changes, tables, now: now, coverage)
         try deploymentChecker.check(changes, tables, coverage)
     }
 }

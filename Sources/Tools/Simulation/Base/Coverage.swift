@@ -56,7 +56,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case startedOnOneInstant, anonymousVolumeKeptBesideOthers, volumesMovedTogether, volumesTookOverTogether
     case movedOffFullDisk, fullDiskAvoided, longWaitExplained, takeoverAwaited
     case deploymentEndedWhole, deploymentRolledBack, deploymentTakenOver, deploymentCancelled, deploymentRetried
-    case clientRolledBack, clientEndedWhole, imageAwaitedHook
+    case clientRolledBack, clientEndedWhole, imageAwaitedHook, storeRolledBack, rollbackUndone
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
     case clusterConverged, servicesConverged
 }

@@ -23,6 +23,8 @@ struct DeploymentChecker {
         var passedHooks: Set<String> = []
         /// The deployments that it has taken over, with theirs.
         var inherited: [DeploymentID] = []
+        /// The releases of stores that its rollback has replaced, and may restore once.
+        var undoneStores: [String: UInt64] = [:]
 
         var names: [String] { wish.parts.map(\.name) + wish.removals }
     }
@@ -96,7 +98,7 @@ struct DeploymentChecker {
             if service.spec.isHook {
                 if old == nil { try checkHook(service, of: actor?.id, tables, coverage) }
             } else if let actor, actor.phase == .rollingBack {
-                try checkUndoing(service.spec.name, to: new?.spec, by: actor.id, coverage)
+                try checkUndoing(service.spec.name, from: old?.spec, to: new?.spec, by: actor.id, coverage)
             } else {
                 try checkWrite(service.spec.name, from: old?.spec, to: new?.spec, by: actor?.id, tables, coverage)
             }
@@ -159,6 +161,7 @@ struct DeploymentChecker {
                 runs[id]?.inherited += authors.filter { !run.inherited.contains($0) }
             }
         }
+        for other in Array(runs.keys) { runs[other]?.undoneStores[name] = nil }
         writes[name, default: []].append(Write(author: id, former: old?.task.release))
         disturb(name, except: id)
     }
@@ -234,8 +237,13 @@ struct DeploymentChecker {
 
     /// A rollback takes back the deployment's own last writes, and keeps the replicas that a user has set since.
     private mutating func checkUndoing(
-        _ name: String, to new: ServiceSpec?, by id: DeploymentID, _ coverage: CoverageCounter
+        _ name: String, from old: ServiceSpec?, to new: ServiceSpec?, by id: DeploymentID, _ coverage: CoverageCounter
     ) throws(Violation) {
+        if let release = runs[id]?.undoneStores.removeValue(forKey: name), release == new?.task.release {
+            writes[name, default: []].append(Write(author: nil, former: old?.task.release))
+            return disturb(name, except: id)
+        }
+        runs[id]?.undoneStores[name] = old?.task.storeRelease
         let own = [id] + (runs[id]?.inherited ?? [])
         var undone: [Write] = []
         while let last = writes[name]?.last, last.author.map(own.contains) == true {
@@ -285,7 +293,7 @@ struct DeploymentChecker {
         }
         if run.isDisturbed { return }
         func remains(of author: DeploymentID) -> [String] {
-            writes.filter { $0.value.last?.author == author }.keys.sorted()
+            writes.filter { $0.value.last?.author == author && !isUpgradedDatabase($0.key, tables) }.keys.sorted()
         }
         // A deployment that was never submitted has no business ending another one half way.
         for former in run.inherited where !run.isSubmitted && runs[former]?.isDisturbed == false {
@@ -306,6 +314,12 @@ struct DeploymentChecker {
             throw .safety("deployment \(id) has failed, and is not rolled back: \(left): \(outcome)")
         }
         if record.isRolledBack { coverage.note(record.client == .attached ? .clientRolledBack : .deploymentRolledBack) }
+    }
+
+    /// Such a service may outlast a rollback; see ``ConversionChecker``.
+    private func isUpgradedDatabase(_ name: String, _ tables: ClusterTables) -> Bool {
+        guard let task = tables.service(named: name)?.spec.task, task.isSimulatedDatabase else { return false }
+        return writes[name]?.last?.former != nil && started.contains(Version(service: name, release: task.release))
     }
 
     private func checkSuccess(of id: DeploymentID, _ run: Run, _ tables: ClusterTables, _ coverage: CoverageCounter)

@@ -62,6 +62,7 @@ struct StackWish {
             spec.update = UpdateConfig(monitor: .seconds(1))
             spec.rollback = spec.update
         }
+        if spec.task.storeRelease != nil { spec.becomeStore() }
         return spec
     }
 }
@@ -112,7 +113,7 @@ struct SimulatedDeployer {
         if let stored, stored.hasPlan, !stored.isExecuting {
             if let changes = try end(stored, queue, tables, now: now, random: &random) { return changes }
             (report.steps, report.renewals) = (stored.steps, report.renewals + 1)
-            return try queue.accept(report, seenEvents: stored.events.count, now: now)
+            return try queue.accept(report, seenEvents: stored.events.count, followsRollback: true, now: now)
         }
         guard let stored, !stored.hasPlan, stored.turn == .held || report.retries != nil else {
             report.renewals += 1
@@ -170,7 +171,7 @@ extension SimulatedDeployer {
                 {
                     return nil
                 }
-            // These stacks have no volumes, networks, secrets or configs.
+            // These stacks rename no service, and have no networks, secrets or configs.
             case .stopWriters, .pruneObjects, .removeCreatedObjects: break
             }
             guard changes.isEmpty else { return changes + (try queue.fence(changes, of: stored, now: now)) }

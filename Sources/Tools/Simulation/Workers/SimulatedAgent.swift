@@ -322,7 +322,10 @@ extension SimulatedAgent {
             leases.covered[id] = records[id].map { .init(of: $0.task) }
             later(5...100) { [self] in startOnceVolumeIsOwn(id) }
         case .probe(let id, _, _):
-            later(5...50) { [self] in act { $0.onHealthResult(id, exitCode: 0, now: now, wallClock: wallClock) } }
+            later(5...50) { [self] in
+                let isConverting = world.deployers.conversions.isConverting(id, now: world.now)
+                act { $0.onHealthResult(id, exitCode: isConverting ? 1 : 0, now: now, wallClock: wallClock) }
+            }
         case .ask(let id, _):
             later(5...50) { [self] in act { $0.onReadinessAnswer(id, nil, now: now, wallClock: wallClock) } }
         case .scanPorts(let id, let delay):
@@ -401,7 +404,8 @@ extension SimulatedAgent {
             do throws(Violation) { try world.deploymentChecker.checkStart(of: task) } catch { world.fail(error) }
         }
         let image = records[id]?.task.spec.container.image
-        let isBad = image == "bad"
+        let time = world.now
+        let isBad = image == "bad" || records[id].map { world.deployers.conversions.start($0.task, now: time) } == false
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }
         guard isBad || image == Simulation.jobImage || isUnlucky else { return }
         // The container exits whether or not the daemon is running.
@@ -410,7 +414,8 @@ extension SimulatedAgent {
 
     private func scanned(_ id: TaskID) {
         let container = records[id]?.task.spec.container
-        let open: Set<UInt16> = container.map(ListenerChecker.isDeaf) == true ? [] : [80]
+        let isConverting = world.deployers.conversions.isConverting(id, now: world.now)
+        let open: Set<UInt16> = isConverting || container.map(ListenerChecker.isDeaf) == true ? [] : [80]
         let local: [UInt16: String] = container.map(ListenerChecker.isOnLoopback) == true ? [80: "127.0.0.1"] : [:]
         let isRunning = containers[id]?.state == .running
         act { $0.onPorts(id, isRunning ? open : nil, local: local, now: now, wallClock: wallClock) }
