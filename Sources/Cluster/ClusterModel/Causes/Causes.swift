@@ -21,6 +21,8 @@ public enum TaskCause: String, CauseKind {
     /// Its program listens, but not where a route or its published ports lead. That holds nothing up; the message has the
     /// ports.
     case portUnused = "port-unused"
+    /// Its program answers the readiness probe with a status that neither passes nor asks for patience.
+    case wrongAnswer = "wrong-answer"
     /// Its program has yet to listen at a port that its image exposes. Only hooks and set-up services wait for that. The
     /// subject lists the ports, separated by commas.
     case portUnopened = "port-unopened"
@@ -70,6 +72,8 @@ public enum ListenerFault: String, Sendable {
     case otherLocalPort = "other-local-port"
     /// The program answers its ``FirstAnswer`` request with a server error, or not in HTTP.
     case badAnswer = "bad-answer"
+    /// It answers that request with 502, 503 or 504, as a program or its proxy may during a migration.
+    case unavailable
 }
 
 extension Cause {

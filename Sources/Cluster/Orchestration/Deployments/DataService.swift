@@ -108,7 +108,7 @@ extension ClusterTask {
     fileprivate var listens: Bool { status.isFullyServing && status.container?.listeningPorts.isEmpty == false }
 
     fileprivate var answersWrongly: Bool {
-        status.statedCause?.listenerFault == .badAnswer
+        status.statedCause?.listenerFault == .badAnswer || status.cause == .wrongAnswer
     }
 
     /// The node's time, within the bounds that the leader's clock gives.

@@ -25,6 +25,7 @@ struct FirstAnswerMonitor: Sendable {
     var isAnswered: Bool { monitor.isReady }
     /// The wrong answer. Silence is none: servers such as gunicorn listen while the application is still loading.
     var fault: String? { hasTimedOut || monitor.fault.isEmpty ? nil : monitor.fault }
+    var kindOfFault: ListenerFault { monitor.isUnavailable == true ? .unavailable : .badAnswer }
 
     mutating func dueProbe(now: Instant) -> Readiness? {
         guard !isAnswered, monitor.onTick(now: now) else { return nil }
