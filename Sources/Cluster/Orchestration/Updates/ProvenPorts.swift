@@ -49,6 +49,20 @@ extension UpdatePass {
     }
 }
 
+extension Service {
+    var isProven: Bool { provenPorts?.taskVersion == taskVersion }
+
+    /// Notes that a forced update or a rollback only gives the proven version a new number, so that its tasks need no
+    /// ``FirstAnswer`` while no other one serves.
+    mutating func markAsReturn() {
+        guard spec.task.container.labels[FirstAnswer.label] != nil, var ports = provenPorts, ports.hasEntryPort else {
+            return
+        }
+        ports.taskVersion = taskVersion
+        provenPorts = ports
+    }
+}
+
 extension ClusterTables {
     /// The service whose proven ports a task's report may change.
     func serviceWithOtherPorts(after change: StateChange) -> ServiceID? {

@@ -97,7 +97,7 @@ struct PortMonitor: Sendable {
             let age = (now - startedAt) + waited
             verdict = rule.verdict(
                 open: open, age: age, openFor: (now - (firstEntryPortAt ?? now)) + waited, otherServes: otherServes)
-            if verdict == .serves, let port = unansweredPort {
+            if verdict == .serves, let port = unansweredPort, otherServes || !record.task.isReturn(at: port) {
                 let hasPredecessor = record.task.predecessorPorts != nil
                 verdict = ServingRule.Verdict(takesClients: false, awaited: [port], failsUpdate: hasPredecessor)
             }
@@ -166,5 +166,13 @@ struct PortMonitor: Sendable {
             return (open.isEmpty ? ListenerFault.otherLocalPort : .otherPort).rawValue
         }
         return verdict.failsUpdate && open.isEmpty && local != nil ? TaskCause.nowhere : ""
+    }
+}
+
+extension ClusterTask {
+    /// Whether its version has served at this port before. A bad first answer is then the site's own page, such as one
+    /// for maintenance, and other paths may work.
+    fileprivate func isReturn(at port: UInt16) -> Bool {
+        predecessorPorts.map { $0.taskVersion >= serviceVersion && $0.ports.contains(port) } ?? false
     }
 }
