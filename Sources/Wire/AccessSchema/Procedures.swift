@@ -25,9 +25,13 @@ public struct ProcedureView: Codable, Hashable, Sendable {
     public var Service: String
     public var PreDeploy: PreDeployView?
     public var DependsOn: [DependencyView]?
+    public var Edition: String?
+    public var AppliesUserns: Bool?
 
     public init(_ procedure: ServiceProcedure) {
         Service = procedure.service
+        Edition = procedure.edition.isEmpty ? nil : procedure.edition
+        AppliesUserns = procedure.appliesUserNamespace ? true : nil
         PreDeploy = procedure.hook.map {
             PreDeployView(
                 Command: $0.command, Entrypoint: $0.entrypoint, Image: $0.image, Env: $0.environment,
@@ -42,6 +46,7 @@ public struct ProcedureView: Codable, Hashable, Sendable {
     /// - Throws: ``Failure`` `invalidArgument` for an unknown condition.
     public func procedure() throws(Failure) -> ServiceProcedure {
         var procedure = ServiceProcedure(service: Service)
+        (procedure.edition, procedure.appliesUserNamespace) = (Edition ?? "", AppliesUserns == true)
         if let view = PreDeploy {
             var hook = ServiceProcedure.Hook()
             (hook.command, hook.entrypoint, hook.image) = (view.Command ?? [], view.Entrypoint ?? [], view.Image ?? "")

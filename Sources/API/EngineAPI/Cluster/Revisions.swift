@@ -103,7 +103,8 @@ extension EngineAPI {
         in tables: ClusterTables
     ) throws(Failure) {
         try checkHooks(of: procedures, replacing: history.entries.last, ofStack: name, in: tables)
-        history.keep(procedures)
+        let isRead = StoredFeature.refusal(of: [.fileReading], in: tables) == nil
+        history.keep(isRead ? procedures : procedures.map(\.withoutFileReading))
         let bytes = (history.entries.last?.procedures ?? []).reduce(0) { $0 + $1.estimatedBytes }
         guard bytes <= DeploymentLimits.procedureBytes else {
             throw Failure(

@@ -21,7 +21,9 @@ public struct SpecComparison {
         var kept = withoutMinorChanges(desired, of: wanted, from: former)
         // Labels that older versions did not store for the same file wait until the containers are replaced anyway.
         var labels = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel]
-        if kept.task.container.userNamespace == .auto { labels.append(UserNamespace.label) }
+        if kept.task.container.userNamespace == .auto, !wanted.procedure.appliesUserNamespace {
+            labels.append(UserNamespace.label)
+        }
         let late = labels.filter {
             !restarts && former.task.container.labels[$0] == nil && kept.task.container.labels[$0] != nil
         }

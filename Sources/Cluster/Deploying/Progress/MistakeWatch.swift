@@ -17,10 +17,42 @@ public struct MistakeWatch: Sendable {
         let cause: Cause
     }
 
+    private static let silentOutageDelay = Duration.seconds(30)
+
     private var firstSeen: [Mistake: Duration] = [:]
     private var named: Set<Mistake> = []
+    private var downSince: [String: Duration] = [:]
+    private var namedOutages: Set<String> = []
 
     public init() {}
+
+    /// The services whose update has left no serving task, each once. Call it after ``notices(about:at:date:)``.
+    ///
+    /// - Parameter includesSilent: whether a task counts that shows no mistake, but is late.
+    public mutating func outages(among services: [ServiceFacts], includesSilent: Bool, at now: Duration)
+        -> [ServiceFacts]
+    {
+        var found: [ServiceFacts] = []
+        for service in services where service.update?.state == .updating {
+            if case .job = service.mode { continue }
+            let wanted = service.tasks.filter(\.isWanted)
+            if wanted.contains(where: { $0.isRunningAndReady && $0.knownCause != .portClosed }) {
+                downSince[service.id] = nil
+                continue
+            }
+            let since = downSince[service.id] ?? now
+            downSince[service.id] = since
+            // Only the successor of a version that has served has this cause.
+            let lacksPort = wanted.contains { $0.knownCause == .portClosed }
+            let hasStoppedOne = service.tasks.contains { !$0.isCurrent && $0.state == .shutdown }
+            let isLate = includesSilent && now - since >= Self.silentOutageDelay
+            guard lacksPort || hasStoppedOne, isLate || named.contains(where: { $0.service == service.id }),
+                namedOutages.insert(service.id).inserted
+            else { continue }
+            found.append(service)
+        }
+        return found
+    }
 
     /// - Parameters:
     ///   - services: those that have not converged.
