@@ -89,7 +89,7 @@ class DeclaredProtection(LabCase):
         self.assertEqual(remedies(), [])
         for index, (former, name) in enumerate([("db", "second"), ("second", "third")]):
             add(name)
-            self.assertIn(f"volume {self.name}_data", self.swarmctl("status", must_succeed=False).text)
+            self.assertIn(f"volume {self.name}_data", self.swarmctl("status", must_succeed=False).stderr)
             words = remedies()[index].split()
             self.assertEqual(words[-1], f"{self.name}_{former}")
             self.swarmctl(*words[1:])

@@ -1,5 +1,7 @@
 """A release follows its migration, ignores scheduled runs, and ends the same way for each kind of client."""
 
+import shlex
+
 from test_deployments import ROLLBACK, DeploymentCase, service
 
 from harness import IMAGE, slow
@@ -34,7 +36,10 @@ class Migrations(DeploymentCase):
             result = self.deploy(file, "--build", "--detach", must_succeed=version == 1)
         self.assertEqual((result.status, self.versions()), (2, {"celery": "1", "web": "1"}))
         self.deploy({"services": {"celery": worker}}, "--detach")
-        self.assertRegex(self.swarmctl("stack", "history", self.name).stdout, r"sha256:\w{12} →")
+        history = self.command("swarmctl", "stack", "history", self.name)
+        at_terminal = self.execute("script", "-qec", f"stty cols 500; {shlex.join(history)}")
+        self.assertRegex(at_terminal.stdout, r"sha256:\w{12} →")
+        self.assertRegex(self.execute(*history).stdout, r"sha256:\w{64} →")
         self.assertRegex(self.swarmctl("stack", "history", "--no-trunc", self.name).stdout, r"sha256:\w{64} →")
 
     def test_worker_that_ignores_a_migration_service_gets_a_hint(self) -> None:

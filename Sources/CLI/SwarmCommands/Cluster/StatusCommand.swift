@@ -51,7 +51,15 @@ struct StatusCommand: EngineCommand {
             Console.line(try DockerJSON.text(list, pretty: true))
         } else {
             if since != nil { for line in Self.lines(ofHistoryIn: list, now: LocalTime.now) { Console.row(line) } }
-            for line in Self.lines(of: list, now: LocalTime.now, showsAll: all) { Console.row(line) }
+            for line in Self.lines(of: list, now: LocalTime.now) { Console.row(line) }
+            for line in Self.lines(of: list.Advice ?? [], showsAll: all) {
+                // Scripts compare the output, unless they ask for the advice.
+                if all || Console.isTerminal { Console.row(line) } else { Console.error(TerminalText.line(line)) }
+            }
+            let count = list.Problems.count
+            Console.row(
+                count == 0 ? "No problems found." : count == 1 ? "1 problem found." : "\(count) problems found.")
+            if let reason = list.Incomplete { Console.row("There may be more: \(reason).") }
         }
         if !list.Problems.isEmpty { throw ExitCode(CommandFailure.Status.notReached.rawValue) }
     }
@@ -65,7 +73,7 @@ struct StatusCommand: EngineCommand {
                 "the daemon is older than 0.6.0 or behind a proxy, so only nodes, services and volumes were checked")
     }
 
-    static func lines(of list: Docker.ProblemList, now: Timestamp, showsAll: Bool = false) -> [String] {
+    private static func lines(of list: Docker.ProblemList, now: Timestamp) -> [String] {
         var lines: [String] = []
         for problem in list.Problems {
             let age = Humanize.ago(problem.Since, now: now).lowercased()
@@ -90,11 +98,6 @@ struct StatusCommand: EngineCommand {
         for state in list.Maintenance ?? [] {
             lines += state.lines(age: Humanize.ago(state.Since, now: now).lowercased()) + [""]
         }
-        // The count stays the last line, where scripts look for it.
-        lines += Self.lines(of: list.Advice ?? [], showsAll: showsAll)
-        let count = list.Problems.count
-        lines.append(count == 0 ? "No problems found." : count == 1 ? "1 problem found." : "\(count) problems found.")
-        if let reason = list.Incomplete { lines.append("There may be more: \(reason).") }
         return lines
     }
 

@@ -94,7 +94,7 @@ package enum RevisionListing {
     static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
     {
         var table = listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal)
-        for index in table.rows.indices where !output.isWhole && (output.format ?? "table") == "table" {
+        for index in table.rows.indices where output.isForTerminal {
             table.rows[index]["Changes"]?.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/) { $0.output.1 }
         }
         try table.print(output)
