@@ -45,11 +45,21 @@ public struct BackupSchedule: Sendable {
     }
 
     private var entries: [String: Entry] = [:]
+    /// Why an order's labels are no policy, by volume.
+    public private(set) var policyFaults: [String: String] = [:]
 
     public init() {}
 
     /// Replaces all plans. A changed order, such as one with new credentials, is retried at once.
-    public mutating func follow(_ plans: [Plan], time: Timestamp) {
+    ///
+    /// - Parameter orders: all orders, also those that have no plan.
+    public mutating func follow(_ plans: [Plan], of orders: [BackupOrder] = [], time: Timestamp) {
+        policyFaults = [:]
+        for order in orders {
+            do throws(Failure) { _ = try BackupPolicy(labels: order.labels) } catch {
+                policyFaults[order.volume] = "\(error.message); correct that, or upgrade this node"
+            }
+        }
         let former = entries
         entries = [:]
         for plan in plans {
@@ -132,9 +142,12 @@ public struct BackupSchedule: Sendable {
         }
     }
 
-    /// Nil for a volume with neither a plan nor a backup.
+    /// Nil for a volume without a plan, a faulty policy or a backup.
     public func status(of volume: String, savedAt: Timestamp?) -> BackupStatus? {
-        guard let entry = entries[volume] else { return savedAt.map { BackupStatus(savedAt: $0) } }
+        guard let entry = entries[volume] else {
+            if let fault = policyFaults[volume] { return BackupStatus(savedAt: savedAt, fault: fault) }
+            return savedAt.map { BackupStatus(savedAt: $0) }
+        }
         var status = BackupStatus(
             savedAt: savedAt, dueAt: entry.dueAt, keepFault: entry.plan.policy.keep.isEmpty ? "" : entry.keepFault)
         status.quotingFault = entry.fault

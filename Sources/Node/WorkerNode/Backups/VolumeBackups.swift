@@ -87,7 +87,7 @@ public final class VolumeBackups: Sendable {
         for await _ in wakeUps where !Task.isCancelled {
             let (orders, hasOrders) = state.withLock { ($0.orders, $0.hasOrders) }
             let plans = plans(for: orders)
-            schedule.follow(plans, time: Clock.wallTime)
+            schedule.follow(plans, of: orders, time: Clock.wallTime)
             for plan in plans {
                 if let warning = state.withLock({ $0.requested.removeValue(forKey: plan.order.volume) }) {
                     schedule.onSuccess(.backUp(plan), warning: warning)
@@ -95,7 +95,8 @@ public final class VolumeBackups: Sendable {
             }
             reportStatuses(schedule, ordered: Set(orders.filter { !$0.isOfKit }.map(\.volume)))
             findLocalRepositories()
-            if hasOrders { await worker.setBackups(report(schedule, plans.map(\.order))) }
+            let faulty = orders.filter { schedule.policyFaults[$0.volume] != nil }
+            if hasOrders { await worker.setBackups(report(schedule, plans.map(\.order) + faulty)) }
             let doubts = await doubts(about: plans)
             let next = schedule.next(time: Clock.wallTime, now: Clock.now, doubts: doubts)
             if let next, next.delay == .zero {
@@ -113,6 +114,7 @@ public final class VolumeBackups: Sendable {
     private func plans(for orders: [BackupOrder]) -> [BackupSchedule.Plan] {
         var plans: [String: BackupSchedule.Plan] = [:]
         for order in orders where plans[order.volume].map({ order.replaces($0.order) }) ?? true {
+            // The schedule reports labels that are no policy.
             guard let policy = try? BackupPolicy(labels: order.labels),
                 hasData(for: order)
             else { continue }

@@ -32,6 +32,15 @@ import Testing
         #expect(schedule.status(of: "data", savedAt: midnight) == BackupStatus(savedAt: midnight))
     }
 
+    @Test func labelsThatAreNoPolicyAreTheFaultOfTheirBackup() throws {
+        var (schedule, order) = (BackupSchedule(), try plan().order)
+        order.labels["swarm.backup.keep"] = "always"
+        schedule.follow([], of: [order], time: midnight)
+        #expect(schedule.status(of: "data", savedAt: nil)?.fault.contains("swarm.backup.keep") == true)
+        schedule.follow([], of: [try plan().order], time: midnight)
+        #expect(schedule.status(of: "data", savedAt: nil) == nil)
+    }
+
     @Test func missedBackupsAreMadeUpForLongestOverdueFirst() throws {
         var schedule = BackupSchedule()
         let older = try plan("b", lastRun: midnight - .seconds(5 * 86_400))
