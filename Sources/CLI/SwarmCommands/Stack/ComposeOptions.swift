@@ -147,12 +147,18 @@ struct ComposeOptions: ParsableArguments {
     ) throws -> ComposeInput {
         var envFiles = try envFile.map(Self.file)
         var found = ProjectFiles()
+        // The loader reports the `.env` next to the first file, if it gets no other.
+        var unreported = self.composeFile.isEmpty && envFiles.isEmpty ? [".env"] : []
+        defer { unreported.forEach(Self.warnIfUnreadable) }
         do { found = try search(envFiles: envFiles) } catch { if !mayBeEmpty { throw error } }
         let composeFile = found.names
         if self.composeFile.isEmpty, envFiles.isEmpty, let first = composeFile.first, first.contains("/") {
             // As in Compose, the `.env` that may have named the files overrides the one next to them.
             let paths = [Self.folder(of: first) + "/.env", ".env"]
             envFiles = paths.map { ComposeFile(name: $0, bytes: Self.content(of: $0)) }.filter { !$0.bytes.isEmpty }
+            if !envFiles.isEmpty { unreported = paths }
+        } else {
+            unreported = []
         }
         return ComposeInput(files: try composeFile.map(Self.file), envFiles: envFiles, namesEnvFiles: !envFile.isEmpty)
         {
@@ -187,6 +193,15 @@ struct ComposeOptions: ParsableArguments {
     /// Empty for a file that cannot be read.
     private static func content(of path: String) -> [UInt8] {
         (try? InputFile.bytes(path, limit: ComposeLoader.fileBytes)) ?? []
+    }
+
+    /// Prints past `--strict`. A folder, such as a Python virtual environment, is no env file.
+    private static func warnIfUnreadable(_ path: String) {
+        do throws(UnreadableFile) { _ = try InputFile.bytes(path, limit: ComposeLoader.fileBytes) } catch {
+            if error != .isMissing, error != .isFolder {
+                Console.warning("\(path): its variables are left out: \(error)")
+            }
+        }
     }
 
     private static func bytes(of file: String) throws -> [UInt8] {
