@@ -285,8 +285,7 @@ extension EngineAPI {
         guard let last = RevisionHistory(ofStack: name, in: tables, now: cluster.now()).entries.last else {
             return true
         }
-        // The managers' own names, as of an automatic rollback, are in parentheses.
-        return last.author.map { $0.commit.isEmpty && !$0.name.hasPrefix("(") } ?? false
+        return last.author.map { $0.commit.isEmpty && $0 != .automaticRollback } ?? false
     }
 
     /// Pauses following after a rollback by hand. Otherwise the next commit would bring back what the user has undone.

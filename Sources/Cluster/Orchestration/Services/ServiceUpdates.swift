@@ -84,7 +84,7 @@ public enum ServiceUpdates {
         }
         var result = returned(service, to: try previous.withReferences(in: tables), now: now, message: message)
         result.previousSpec = nil
-        result.author = service.author.map { _ in Author(name: "(automatic rollback)") }
+        result.author = service.author.map { _ in Author.automaticRollback }
         return result
     }
 
