@@ -16,8 +16,7 @@ def stack(**volumes: list[Any]) -> dict[str, Any]:
 DATA = stack(db=["./data:/data"])
 
 
-@basic
-class RelativeFolders(LabCase):
+class FolderCase(LabCase):
     managers, workers, at_once = 1, 1, 3
 
     @classmethod
@@ -39,9 +38,12 @@ class RelativeFolders(LabCase):
     def inside(self, script: str, key: str = "db") -> str:
         return self.swarmctl("exec", f"{self.name}_{key}.1", "sh", "-c", script).text
 
-    def commit(self, repository: Repository, file: dict[str, Any], **files: str) -> None:
-        repository.commit({"compose.yml": json.dumps(file)} | files)
+    def commit(self, repository: Repository, file: dict[str, Any], **files: str) -> str:
+        return repository.commit({"compose.yml": json.dumps(file)} | files)
 
+
+@basic
+class RelativeFolders(FolderCase):
     def test_the_volume_of_a_laptop_stays_for_other_clients(self) -> None:
         self.assertIn(f"./data is kept in volume {self.name}_folder.data", self.laptop(DATA).stderr)
         self.inside("echo rows >/data/f")
@@ -74,7 +76,8 @@ class RelativeFolders(LabCase):
         self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/source")["State"], "deployed")
         self.inside("echo rows >/data/f && touch /up/f")
         self.assertEqual(self.inside("cat /all/db/f", "backup"), "rows")
-        self.commit(repository, stack(db=["./db:/data", "./v:/v"]), **{"db/f": "example", "v": "2"})
+        held = self.commit(repository, stack(db=["./db:/data", "./v:/v"]), **{"db/f": "example", "v": "2"})
+        eventually(lambda: self.swarmctl("stack", "approve", self.name, held))
         self.becomes(lambda: self.inside("cat /v /data/f"), "2rows")
 
     def test_config_and_export_keep_what_is_created(self) -> None:

@@ -56,7 +56,7 @@ public struct RelativeBind: Hashable, Sendable {
     /// ``path`` for messages.
     public var shownPath: String
     /// ``path`` relative to the project's folder.
-    var writtenPath: String
+    public var writtenPath: String
     /// The name of the volume that ``DataFolders`` may choose for it.
     var volume: String
     /// Whether the file says `rw` or `read_only: false`.

@@ -63,7 +63,10 @@ extension BackupRequests {
         }.filter { path in !all.contains { (path + "/").hasPrefix($0.name + "/") } }
         let lists = [
             (written, "are NOT backed up; move their files into volumes, or back them up in another way"),
-            (read, "are read-only and not backed up; deploy with --ship-files, or keep a copy for the new machine"),
+            (
+                read,
+                "are read-only and not backed up; keep a copy for the new machine, or deploy relative ones with --ship-files"
+            ),
         ]
         return lists.filter { !$0.0.isEmpty }.map { paths, text in
             "these binds \(text): \(Set(paths).sorted().joined(separator: ", "))"

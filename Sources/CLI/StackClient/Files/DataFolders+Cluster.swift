@@ -2,11 +2,14 @@ import ClusterModel
 package import Compose
 import DockerSchema
 import FoundationEssentials
+import Glibc
 package import SwarmClient
 
 extension DataFolders {
     /// The number of paths in one request, whose URL must stay short.
     private static let pathsAtOnce = 32
+    /// The start of a file that tells text from binary data, as in git.
+    private static let sampleBytes = 8000
 
     /// Asks the cluster, and looks at the sources of the plan's relative binds.
     package init(for plan: StackPlan, _ engine: EngineClient) async throws {
@@ -60,6 +63,15 @@ extension DataFolders {
             : .volume(name: name, copiesImageContent: true)
     }
 
+    /// Whether the path is a regular file that begins with text.
+    package static func isText(at path: String) -> Bool {
+        var status = stat()
+        guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+            let sample = try? ChunkReader(path: path).read(upTo: sampleBytes)
+        else { return false }
+        return !sample.isEmpty && !sample.contains(0)
+    }
+
     /// A source that cannot be read counts as one with content.
     static func source(at path: String, in checkout: Checkout?) -> Source {
         let real: String
@@ -80,12 +92,33 @@ extension StackDeployment {
         guard folderRefusals == nil else { return }
         var folders = try await DataFolders(for: plan, engine)
         folders.startsEmpty = policy.overrides.newVolumes
-        let hints = folders.chooseVolumes(in: &plan)
+        var hints: [ComposeWarning] = []
+        // A commit that would replace data is held instead.
+        if plan.shipsFiles, plan.checkout == nil, !folders.sources.isEmpty {
+            let used = try await writtenPaths(folders)
+            let texts = folders.sources.filter { !used.isEmpty && $0.value == .file && DataFolders.isText(at: $0.key) }
+            hints = folders.keepLiveBinds(in: &plan, used: used, textFiles: Set(texts.keys))
+        }
+        hints += folders.chooseVolumes(in: &plan)
         engine.output.warn(of: hints)
         let (refusals, notices) = folders.markBinds(in: &plan)
         notices.forEach(engine.output.warning)
         (folderRefusals, knownFolders) = (refusals, folders.recorded == nil ? nil : Set(folders.holders.keys))
         plan.labelGroups()
+    }
+
+    /// The paths that the stack's tasks have bound for writing. The managers' records lack some, such as those in `/etc`.
+    private func writtenPaths(_ folders: DataFolders) async throws -> Set<String> {
+        let names = folders.running.filter { $0.value.contains { $0.boundPath != nil } }.keys.sorted()
+        var paths = Set(folders.holders.keys)
+        if names.isEmpty { return paths }
+        let filters = try EngineClient.filters(names.map { ("service", $0) })
+        for task in try await engine.get(["tasks"], filters, as: [Docker.Task].self)
+        where task.Status.State == "running" {
+            let mounts = task.Spec.ContainerSpec?.Mounts ?? []
+            paths.formUnion(mounts.filter { $0.mountType == "bind" && $0.ReadOnly != true }.map(\.dataSource))
+        }
+        return paths
     }
 
     /// Names the nodes of the folders that were created since ``placeFolders()``.

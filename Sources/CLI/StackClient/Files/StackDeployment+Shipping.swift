@@ -185,8 +185,8 @@ extension StackDeployment {
         }
         return binds.map {
             ComposeWarning(
-                "a relative bind is a path on this machine, which other nodes may not have: add --ship-files to copy "
-                    + "it to them, read-only", at: $0.place, cause: .hint)
+                "a relative bind is a path on this machine, which other nodes may not have: if the service only reads "
+                    + "it, mount it with :ro, and add --ship-files to copy it to them", at: $0.place, cause: .hint)
         }
     }
 }

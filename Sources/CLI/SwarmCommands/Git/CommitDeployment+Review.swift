@@ -17,6 +17,8 @@ struct CommitReview {
     /// The services as the deployed commit has left them; nil if they are not known.
     var committed: [Docker.ServiceSpec]?
     var hasDotEnv: Bool
+    /// The losses of ``HiddenFiles``.
+    var hidden: [CommitLosses.Loss]
 
     /// Git's entries for the source of a bind; nil if it is missing.
     func entries(of bind: RelativeBind) -> [CommitTree.Entry]? {
@@ -27,10 +29,7 @@ struct CommitReview {
 
     /// False for a file of text: configuration is usually mounted without `:ro`, and so it only gets a warning.
     func holdsData(_ bind: RelativeBind) -> Bool {
-        guard let path = try? checkout.resolve(bind.path), let file = try? ChunkReader(path: path),
-            let sample = try? file.read(upTo: CommitLimits.sampleBytes)
-        else { return true }
-        return sample.isEmpty || sample.contains(0)
+        (try? checkout.resolve(bind.path)).map(DataFolders.isText) != true
     }
 }
 
@@ -86,14 +85,15 @@ extension CommitDeployment {
     private func losses(_ review: CommitReview) async throws -> [CommitLosses.Loss] {
         let comparesHooks = !review.plan.missingValues.isEmpty && review.plan.services.contains { $0.preDeploy != nil }
         let procedures = comparesHooks ? try await engine.procedures(ofStack: job.Stack) : []
-        return CommitLosses(
-            plan: review.plan, running: review.running, committed: review.committed,
-            baseline: job.Baseline ?? CommitBaseline(), procedures: procedures, hasDotEnv: review.hasDotEnv,
-            variables: job.Variables ?? [:]
-        ).all(holdsData: review.holdsData)
+        return review.hidden
+            + CommitLosses(
+                plan: review.plan, running: review.running, committed: review.committed,
+                baseline: job.Baseline ?? CommitBaseline(), procedures: procedures, hasDotEnv: review.hasDotEnv,
+                variables: job.Variables ?? [:]
+            ).all(holdsData: review.holdsData)
     }
 
-    private func holds(_ loss: CommitLosses.Loss) -> Bool {
+    func holds(_ loss: CommitLosses.Loss) -> Bool {
         loss.holds && job.Baseline.map { $0.Approved != commit.id } == true
     }
 

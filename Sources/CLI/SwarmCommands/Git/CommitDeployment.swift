@@ -108,7 +108,7 @@ struct CommitDeployment {
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
-        var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed, stored: stored)
+        var (plan, files, hidden) = try await plan(of: tree, in: checkout, deployed: deployed, stored: stored)
         let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
         let dotEnvs = folders.compactMap {
             try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes)
@@ -123,11 +123,13 @@ struct CommitDeployment {
         }
         var review = CommitReview(
             plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices(),
-            hasDotEnv: !dotEnvs.isEmpty)
+            hasDotEnv: !dotEnvs.isEmpty, hidden: hidden.compactMap { $0.loss(since: job.Baseline) })
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
         report.UnsetVariables = CommitLosses.inputs(
             of: plan, dotEnv: Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys }))
-        if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review),
+        report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
+        if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest,
+            !review.hidden.contains(where: holds), await isCurrent(review),
             try await !redeploys(review)
         {
             for service in plan.services { engine.output.line("Unchanged service \(service.spec.name)") }
@@ -166,7 +168,7 @@ struct CommitDeployment {
     private func plan(
         of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec], stored: StoredVariables
     ) async throws
-        -> (plan: StackPlan, composeFiles: [String])
+        -> (plan: StackPlan, composeFiles: [String], hidden: [HiddenFiles])
     {
         if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
             engine.output.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
@@ -197,8 +199,10 @@ struct CommitDeployment {
         // The checkout's folder says nothing about the project.
         plan.folder = nil
         if names.isEmpty { DockerfileService.add(job.Variables ?? [:], to: &plan) }
+        let written = plan
         let hints = try await DataFolders(for: plan, engine).chooseVolumes(in: &plan)
         plan.warnings += hints
+        let hidden = HiddenFiles.all(written: written, placed: plan, tree, checkout)
         if let preview = job.Preview {
             let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
             for note in rules.notes { engine.output.warning("in a preview, \(note)") }
@@ -209,7 +213,7 @@ struct CommitDeployment {
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }
-        return (plan, names)
+        return (plan, names, hidden)
     }
 
     /// The host name of a repository that has only a Dockerfile.

@@ -25,8 +25,6 @@ enum CommitLimits {
     /// The warnings in a commit's report.
     static let warnings = 200
     static let warningCharacters = 1000
-    /// The beginning of a shipped file by which text is told from data.
-    static let sampleBytes = 8000
     /// The paths that a message lists.
     static let shownPaths = 5
     /// The longest wait for a commit's tasks. With a rollback, it must fit into the hour that the leader gives a run.
