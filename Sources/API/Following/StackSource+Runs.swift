@@ -97,7 +97,7 @@ extension StackSource {
             run.retryAt = now + pause
         } else if let returnRevision, returnRevision > 0 {
             message +=
-                "\nThe stack may be deployed in part: `swarmctl stack rollback --to \(returnRevision)` undoes that."
+                "\nThe stack may be deployed in part: `swarmctl stack rollback --to \(returnRevision) STACK` undoes that."
         }
         run.fault = SourceFault(cause, message, since: now)
         if case .reported(let report) = outcome {

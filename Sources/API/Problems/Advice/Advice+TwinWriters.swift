@@ -19,6 +19,12 @@ extension Advice {
                     "If they are meant to share it", "swarmctl", "service", "update", "--label-add",
                     "\(WrittenStore.sharingLabel)=true", oldest.name),
             ]
+            // A database's files are never meant to be shared, and the label would also let its own tasks overlap.
+            if oldest.task.writtenStores.contains(where: {
+                $0.source == source && oldest.task.container.servesDatabase(in: $0)
+            }) {
+                advice.remedies.removeLast()
+            }
             if specs.allSatisfy({ $0.stack == oldest.stack }) { advice.stack = oldest.stack }
             return advice
         }

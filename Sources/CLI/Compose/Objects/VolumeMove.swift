@@ -33,6 +33,7 @@ public struct VolumeMove: Hashable, Sendable {
             "  Otherwise, stop the services that use it: swarmctl service rm \(services.map(Self.quoted).joined(separator: " "))",
         ]
         if let copy = copy(from: folder) {
+            lines.append("  Wait until `swarmctl ps` on the nodes no longer lists their containers.")
             lines.append("  Copy the data, on the node whose data you want to keep:")
             lines.append("    " + copy)
         }

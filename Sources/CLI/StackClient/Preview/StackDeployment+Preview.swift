@@ -91,7 +91,9 @@ extension StackDeployment {
             let modes = [objects.services.first { $0.Spec.Name == name }?.Spec, specs.first { $0.Name == name }]
             let changesMode = Set(modes.compactMap { $0?.Mode?.chosen }).count > 1
             return (reason.contains(name) ? reason : "service \(name): \(reason)")
-                + (changesMode ? ": remove the service first, with `swarmctl service rm \(name)`" : "")
+                + (changesMode
+                    ? ": save the data of any anonymous volumes, and remove the service first, with `swarmctl service rm \(name)`"
+                    : "")
         }
         let faults = changedPayloads + refusals
         if !faults.isEmpty { throw CommandFailure("nothing was deployed: " + faults.joined(separator: "\n")) }
@@ -120,7 +122,8 @@ extension StackDeployment {
         for case .created(let spec) in plan.networks {
             if let existing = objects.networks.first(where: { $0.Name == spec.name }) {
                 guard let difference = StackObjects.difference(existing, spec) else { continue }
-                let note = "exists with another \(difference) and is not changed; remove the stack to create it again"
+                let note =
+                    "exists with another \(difference) and is not changed; to replace it, give it another name in the file"
                 found.append(StackPreview.Object(kind: "network", name: spec.name, action: .none, note: note))
             } else {
                 objects.expect("networks", spec.name)

@@ -62,9 +62,17 @@ package enum DrainNotice {
         }
         var lines: [String] = []
         if !interrupted.isEmpty {
+            // Two tasks at once can destroy the files on a share.
+            let writers = interrupted.filter { service in
+                (service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).contains {
+                    $0.ReadOnly != true && ["bind", "volume"].contains($0.mountType)
+                        && WrittenStore.mayHoldData($0.Source ?? "")
+                }
+            }
+            let exception = writers.isEmpty ? "" : "; that can damage the data of \(names(writers))"
             lines.append(
                 "interrupted until the next task serves: \(names(interrupted)) "
-                    + "(with `service update --update-order start-first`, tasks start elsewhere first)")
+                    + "(with `service update --update-order start-first`, tasks start elsewhere first\(exception))")
         }
         if !moves.isEmpty {
             let texts = moves.map { move in

@@ -57,8 +57,12 @@ public struct VolumeRivals {
             guard let other = tables.services[id]?.spec, !other.sharesVolumes, !givers.contains(other.name),
                 other.mode != .replicated(0), let store = service.spec.task.stores(sharedWith: other.task).first
             else { return nil }
+            let choice =
+                service.spec.task.container.servesDatabase(in: store.own)
+                ? "give each database its own volume"
+                : "allow both with the service label \(WrittenStore.sharingLabel)=true"
             return "service \(other.name) also writes to \(store.own.source), so only one of the two runs on a node: "
-                + "remove the other, or allow both with the service label \(WrittenStore.sharingLabel)=true"
+                + "remove the other, or \(choice)"
         }
         let gained = gains(of: service)
         if gained.isEmpty { return waits }

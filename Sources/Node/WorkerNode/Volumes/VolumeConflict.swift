@@ -31,7 +31,8 @@ enum VolumeConflict {
         throw Failure(
             .conflict,
             "the volume name \(volume.name) must be unique: the driver \(known.driverName) already has it, and \(wanted.driverName) "
-                + "is asked for; take another name, or remove it first: swarmctl volume rm \(volume.name)")
+                + "is asked for; take another name, or first remove the volume, which can delete its data: swarmctl volume rm \(volume.name)"
+        )
     }
 
     private static func folder(_ volume: Volume, _ wanted: VolumeDefinition, isEmpty: Bool) -> Failure {
@@ -52,7 +53,7 @@ enum VolumeConflict {
         return Failure(
             .conflict,
             "the volume \(name) is a folder of this node with data in it (\(volume.mountpoint)) and is to be \(what). To take the "
-                + "data along: \(steps)")
+                + "data along, first stop the containers that use it. Then: \(steps)")
     }
 
     /// Formats options with passwords masked.

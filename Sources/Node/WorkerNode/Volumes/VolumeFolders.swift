@@ -72,7 +72,8 @@ struct VolumeFolders: Sendable {
         } catch {
             throw Failure(
                 .dataLoss,
-                "\(record(name)) is damaged: \(error.message); `swarmctl volume rm --force \(name)` removes the volume with its data"
+                "\(record(name)) is damaged: \(error.message); delete that file to keep a local volume without its labels and options. "
+                    + "`swarmctl volume rm --force \(name)` removes the volume with its data"
             )
         }
         guard found.version == 1 else {

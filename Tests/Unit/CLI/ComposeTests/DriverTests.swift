@@ -65,6 +65,7 @@ import Testing
                   Its data is in \(folder) on n1, n2.
                   To keep using these folders, remove driver_opts of volumes.data from the file.
                   Otherwise, stop the services that use it: swarmctl service rm app_db
+                  Wait until `swarmctl ps` on the nodes no longer lists their containers.
                   Copy the data, on the node whose data you want to keep:
                     mount -t nfs -o rw 10.0.0.5:/export/data /mnt && cp -a \(folder)/. /mnt/ && umount /mnt
                   Then, on n1, n2: swarmctl volume rm app_data
