@@ -92,7 +92,7 @@ public struct DataFolders {
             let text =
                 "\(uses[0].bind.writtenPath) is kept in volume \(shared.volume)"
                 + (source == .folder
-                    ? ", and its own files are not used until that volume is removed"
+                    ? ", and its own files are used only if each has a bind"
                     : ", because the folder is missing")
                 + (blind.first.map { "; \($0.bind.target) of service \($0.service.key) does not show it" } ?? "")
             hints.append(ComposeWarning(text, at: uses[0].bind.place, cause: .hint))
