@@ -1,5 +1,6 @@
 """A bind's folder is created once, and its task stays with it. Each node has a disk of its own."""
 
+import re
 import unittest
 from typing import Any
 
@@ -43,7 +44,14 @@ class DiskCase(LabCase):
         self.becomes(lambda: text in self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_{key}").text, True)
 
     def status(self) -> str:
-        return " ".join(self.swarmctl("status", must_succeed=False).text.split())
+        return " ".join(self.swarmctl("status", must_succeed=False).output.split())
+
+    def follow_advice(self, key: str) -> None:
+        """Runs the only command in the message of the waiting task."""
+        tasks = self.bed.get("/tasks", filters={"service": [f"{self.name}_{key}"]})
+        messages = [task["Status"].get("Err", "") for task in tasks if task["DesiredState"] in ("ready", "running")]
+        [command] = set(re.findall("`swarmctl (.*?)`", " ".join(messages)))
+        self.swarmctl(*command.split())
 
     def starts(self, key: str) -> int:
         return len(self.swarmctl("exec", f"{self.name}_{key}.1", "cat", "/d/log").text.split())
@@ -163,9 +171,9 @@ class DrainedFolders(DiskCase):
             self.says(key, "is on node n2, which is drained")
         self.becomes(lambda: [self.places(key) for key in ("made", "db", "cache", "shared")], [[], [], ["n1"], ["n1"]])
         self.becomes(lambda: self.starts("shared"), 2)
-        self.becomes(lambda: f"{self.name}_cache has gone on without" in self.status(), True)
+        self.becomes(lambda: f"{self.name}_cache has left a folder behind" in self.status(), True)
         self.assertNotIn(f"{self.name}_shared", self.status())
-        self.becomes(lambda: f"swarm.sticky=false {self.name}_db" in self.status(), True)
+        self.becomes(lambda: f"volume release {self.name}_db n2" in self.status(), True)
         self.swarmctl("service", "update", "-d", "--label-add=swarm.sticky=false", f"{self.name}_db")
         self.becomes(lambda: self.places("db"), ["n1"])
         self.set("n2", "active")
@@ -184,7 +192,7 @@ class DrainedFolders(DiskCase):
         self.on("n2", "touch", self.disk / "made")
         self.drain("n1")
         self.says("made", "the copy on node n2 differs")
-        self.swarmctl("service", "update", "-d", "--label-add=swarm.sticky=false", f"{self.name}_made")
+        self.follow_advice("made")
         self.becomes(lambda: (self.places("made"), self.starts("made")), (["n2"], 3))
 
 

@@ -182,7 +182,7 @@ extension ClusterVolumeRoute {
         switch self {
         case .list, .slots: .view(.filtered)
         case .folders: .deploy(.filtered)
-        case .drain, .move, .cancel, .use: .admin
+        case .drain, .move, .cancel, .use, .release: .admin
         }
     }
 }

@@ -13,6 +13,7 @@ package struct Advice: Hashable, Sendable {
         case noFailover = "no-failover"
         case oneNode = "one-node"
         case crashedTask = "crashed-task"
+        case leftFolder = "left-folder"
         case openPort = "open-port"
         case renamedNode = "renamed-node"
         case repeatedWork = "repeated-work"
@@ -41,7 +42,7 @@ package struct Advice: Hashable, Sendable {
         let lists: [[Advice]] = [
             localRepositories(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
-            crashes(in: tables, now: now), renamedNodes(in: tables),
+            crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),
         ]
         return lists.joined().sorted { $0.id < $1.id }

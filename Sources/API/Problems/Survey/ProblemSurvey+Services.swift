@@ -178,8 +178,8 @@ extension ProblemSurvey {
             }
             problem.remedies.append(
                 Docker.Remedy(
-                    "Start it without its data", "swarmctl", "service", "update", "--label-add",
-                    "\(SlotHomes.label)=false", service.spec.name))
+                    "Start it without its data", "swarmctl", "volume", "release", service.spec.name,
+                    waiting.status.causeSubject ?? ""))
         }
         if gaps.contains(where: { $0.task.desiredState <= .running && $0.task.status.state.isTerminal }) {
             problem.remedies.append(

@@ -15,13 +15,13 @@ extension ProblemSurvey {
     }
 
     func dataLoss(of service: Service) -> Problem? {
-        let (losses, name) = (service.recentLosses(at: now), service.spec.name)
+        let (losses, name) = (tables.recentLosses(of: service, at: now).data, service.spec.name)
         guard let first = losses.first else { return nil }
         var problem = Problem(
             .dataLost, .warning, of: service, "Service \(name) has gone on without some of its data", since: first.time)
         problem.details = losses.map { .open($0.text) }
         problem.remedies = [
-            service.dataLosses.last?.isFolder == true
+            service.dataLosses.allSatisfy(\.isFolder)
                 ? Docker.Remedy("See the nodes that it has run on", "swarmctl", "service", "ps", name)
                 : Docker.Remedy("See the data that is left", "swarmctl", "volume", "ls", "--cluster")
         ]

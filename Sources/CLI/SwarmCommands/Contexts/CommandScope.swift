@@ -24,7 +24,7 @@ enum CommandScope: Hashable {
         GitCommand.self, HTTPCommand.self, UserCommand.self, AuthorityCommand.self, RepositoryCommand.self,
         RegistryList.self, StatusCommand.self, WhoAmICommand.self, AuditCommand.self, NotifyCommand.self,
         TokenCommand.self, UpdateCommand.self, UnlockKeyCommand.self, BackupCommand.self, KitCommand.self,
-        VolumeUseCommand.self, VolumeMoveCommand.self,
+        VolumeUseCommand.self, VolumeMoveCommand.self, VolumeReleaseCommand.self,
         VolumeBackupCommand.self, VolumeRestoreCommand.self,
     ]
 

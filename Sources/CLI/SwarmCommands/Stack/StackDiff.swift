@@ -98,7 +98,10 @@ struct ReviewOptions: ParsableArguments {
     var allowLoss = false
     @Flag(help: "Let a new service write to a volume together with a service of the stack that is not in the files")
     var allowSharedVolumes = false
-    @Flag(help: "Start empty where a volume, folder or service has a new name; the former data stays")
+    @Flag(
+        help:
+            "Start empty where a volume, folder or service has a new name, or a folder a new node; the former data stays"
+    )
     var newVolumes = false
 
     var overrides: DeploymentPolicy.Overrides {

@@ -8,7 +8,7 @@ struct VolumeCommand: AsyncParsableCommand {
         subcommands: [
             VolumeList.self, VolumeCreate.self, VolumeInspect.self, VolumeRemove.self, VolumePrune.self,
             VolumeMoveCommand.self, VolumeUseCommand.self, VolumeBackupCommand.self, VolumeRestoreCommand.self,
-            RepositoryCommand.self,
+            VolumeReleaseCommand.self, RepositoryCommand.self,
         ])
 }
 

@@ -63,6 +63,7 @@ struct FolderLedger: Sendable {
                 var record = need.record(of: task, on: node, among: known, tables, id: VolumeID(using: &random))
                 var folder = record.folder ?? BoundFolder()
                 if folder.use == .started, folder.serviceID == service.id { continue }
+                if let tie = record.folder?.tie, !renews(tie, task, of: spec, tables) { continue }
                 let replaced = known.filter { $0.isReplaced(by: record) }
                 // The tasks of a slot are not always deleted in their order.
                 let isOutdated = replaced.contains { $0.folder?.since ?? .zero > task.meta.createdAt }
@@ -90,8 +91,13 @@ struct FolderLedger: Sendable {
         }
         guard units.isEmpty else { return units }
         return records.compactMap { record in
-            guard var folder = record.folder else { return nil }
+            guard var folder = record.folder, folder.tie != .released else { return nil }
             if let need = wanted.first(where: { $0.target == record.binding.target }) {
+                if spec.mode == .replicated(0), service.asleepSince == nil, need.creation == .always,
+                    folder.use == .started, folder.serviceID == service.id
+                {
+                    folder.stop()
+                }
                 folder.isHeld = need.isHeld(folder, by: spec)
             }
             if folder.use == .assigned, folder.serviceID == service.id,
@@ -103,6 +109,19 @@ struct FolderLedger: Sendable {
             var next = record
             next.folder = folder
             return next == record ? nil : [tables.storing(next)]
+        }
+    }
+
+    /// Whether a task that has started on a folder makes its tie firm. One from before a stop or a release does not.
+    private func renews(_ tie: BoundFolder.Tie, _ task: ClusterTask, of spec: ServiceSpec, _ tables: ClusterTables)
+        -> Bool
+    {
+        switch tie {
+        case .firm: return true
+        case .stopped: return task.isActive && spec.mode != .replicated(0)
+        case .released:
+            guard task.isRunning, let node = task.nodeID else { return false }
+            return tables.nodes[node]?.isAvailable == true && !tables.isRuledOut(node, by: spec.task.placement)
         }
     }
 
@@ -125,7 +144,7 @@ extension StoredVolume {
         guard id != other.id, binding.target == other.binding.target, binding.slot == other.binding.slot,
             binding.slot > 0 || binding.node == other.binding.node
         else { return false }
-        return folder?.use == .started && (name == other.name || folder?.isHeld == false)
+        return folder?.tie == .released || folder?.use == .started && (name == other.name || folder?.isHeld == false)
     }
 }
 

@@ -21,6 +21,9 @@ struct FolderRule {
     /// The records of this path, and for one that may be created, of the held folders above and below it.
     private var same: [StoredVolume] = []
     private var nested: [StoredVolume] = []
+    /// The records that would be among those, if the task had not been released from them.
+    private var released: [StoredVolume] = []
+    private let now: Timestamp
     private var answers = PathSurvey.Answers()
     /// The answers to ``comparisons(among:)``.
     var inventories = PathSurvey.Answers()
@@ -33,8 +36,9 @@ struct FolderRule {
 
     init(
         _ need: PathNeed, of task: ClusterTask, _ spec: ServiceSpec, fitting: [NodeID], records: [StoredVolume],
-        _ tables: ClusterTables
+        _ tables: ClusterTables, now: Timestamp
     ) {
+        self.now = now
         (self.need, self.task, self.spec, self.fitting, self.tables) = (need, task, spec, fitting, tables)
         for record in records where task.nodeID == nil || record.binding.node == task.nodeID {
             let own = path(on: record.binding.node)
@@ -45,6 +49,32 @@ struct FolderRule {
             {
                 nested.append(record)
             }
+        }
+        let left = (same + nested).filter(isReleased)
+        released = left
+        same.removeAll { left.contains($0) }
+        nested.removeAll { left.contains($0) }
+    }
+
+    /// `volume release` frees a task from all that a node had by then. `stack rm` and `--new-volumes` free it only from
+    /// a node that it cannot return to.
+    private func isReleased(from record: StoredVolume) -> Bool {
+        let node = record.binding.node
+        let choice = same.first { $0.folder?.tie == .released && $0.binding.node == node && isOfSlot($0) }
+        if record.folder?.tie == .released { return true }
+        if let choice, record.meta.version <= choice.meta.version { return true }
+        guard tables.isRuledOut(node, by: task.spec.placement), !awaitsBackup(of: record) else { return false }
+        guard isLive(record) else { return true }
+        guard let plan = tables.runningPlan(ofStack: spec.stack), plan.startsEmpty else { return false }
+        return plan.services.contains { $0.name == spec.labels[ServiceSpec.hookLabel] ?? spec.name }
+    }
+
+    /// The records to store with an assignment to the node, so that a release outlasts its deployment.
+    func releases(for node: NodeID) -> [StoredVolume] {
+        released.filter { isOfSlot($0) && $0.binding.target == need.target && $0.binding.node != node }.compactMap {
+            var record = $0
+            record.folder?.release()
+            return record == $0 ? nil : record
         }
     }
 
@@ -68,6 +98,7 @@ struct FolderRule {
         // The empty folder of a failed attempt or of a removed stack does not count.
         let abandoned = same.filter { $0.folder?.isCreated == true && !standing.contains($0.id) }.map(\.binding.node)
         let holders = fitting.filter { node in
+            if hasLeft(node) { return false }
             let state = state(on: node)
             return state.isUnmounted
                 || state.content != .missing && !(state.content == .empty && abandoned.contains(node))
@@ -89,6 +120,7 @@ struct FolderRule {
         if isHome || need.creation == .once && state.content == .missing, lacksDisk(on: node) {
             return wait(.unmounted, on: node)
         }
+        if state.content == .empty, followsVolumes, !lacksDisk(on: node) { return .use }
         if let full = ties.first(where: { self.state(of: $0).content == .filled }) { return wait(for: full) }
         if let tie = ties.first, !isHome {
             let isShared =
@@ -101,6 +133,11 @@ struct FolderRule {
             return isOpen && !isHome ? wait(.unanswered, on: node) : .use
         }
         let local = same.filter { $0.binding.node == node && standing.contains($0.id) }
+        if need.creation == .always,
+            local.contains(where: { isOwn($0) && $0.folder?.tie == .stopped && !awaitsBackup(of: $0) })
+        {
+            return .use
+        }
         if isHome || need.creation == .once, let used = local.first(where: { $0.folder?.use == .started }) {
             return wait(for: used)
         }
@@ -111,9 +148,31 @@ struct FolderRule {
             let verdict = local.isEmpty && spec.staysWithFolders ? firstCreation(on: node) : .create
             guard verdict == .create, spec.waitsForBackups, let folder = tables.awaitedFolder(around: path(on: node)),
                 state.depth < folder.pathNames.count
-            else { return verdict }
+            else { return verdict == .create ? waitForFile(on: node) ?? verdict : verdict }
             return wait(.onlyInBackup, on: node)
         }
+    }
+
+    /// Whether only `x-sticky` holds the task, and its volumes decide among the nodes that have the folder.
+    private var followsVolumes: Bool {
+        tables.services[task.serviceID]?.sticksToVolumes == true
+            && !task.spec.container.hasDatabaseFiles(at: need.target) && !ties.contains { $0.folder?.isCreated == true }
+    }
+
+    /// A new folder would take the place of a file that another service of the stack is about to write.
+    private func waitForFile(on node: NodeID) -> Verdict? {
+        guard need.namesFile, let stack = spec.stack,
+            now < task.meta.createdAt.past(at: now) + .seconds(FolderLimits.fileTimeoutSeconds)
+        else { return nil }
+        let folder = path(on: node).pathNames.dropLast()
+        let specs = tables.services.sorted.map(\.spec) + (tables.runningPlan(ofStack: stack)?.specs ?? [])
+        let own = spec.labels[ServiceSpec.hookLabel] ?? spec.name
+        let writer = specs.first { other in
+            guard other.stack == stack, other.name != own, !other.isHook else { return false }
+            let written = other.task.container.mounts.filter { !$0.readOnly }.compactMap(\.boundPath)
+            return written.contains { folder.starts(with: $0.pathNames) }
+        }
+        return writer.map { wait(.unwritten(by: $0.name), on: node) }
     }
 
     private func firstCreation(on node: NodeID) -> Verdict {
@@ -162,8 +221,9 @@ struct FolderRule {
             folder.leftOn = state.content == .empty || state.content == .missing ? nodeLeft(by: task, for: node) : ""
         }
         // A task that was released from its folder has no ties, and may still move to a copy.
-        let isReleased = !spec.staysWithFolders && state.content == .filled
-        let sources = isReleased ? same.filter(isOwn) : ties
+        let isFree = !spec.staysWithFolders && state.content == .filled
+        let left = released.filter { $0.name == former.name && $0.folder?.stack == folder.stack }
+        let sources = (isFree ? same.filter(isOwn) : ties) + left
         if state.content == .filled, !sources.isEmpty, !sources.contains(where: { $0.binding.node == node }) {
             (folder.localID, folder.movedAt) = (state.localID, now)
         }
@@ -180,9 +240,9 @@ struct FolderRule {
 
     /// The hostname of the slot's last node if that may have files; otherwise empty.
     private func nodeLeft(by task: ClusterTask, for node: NodeID) -> String {
-        guard spec.staysWithFolders, !task.isOfJob, ties.isEmpty else { return "" }
+        guard spec.staysWithFolders, !task.isOfJob, ties.isEmpty || followsVolumes else { return "" }
         let own = same.first { isOwn($0) && $0.binding.slot > 0 && $0.folder?.use == .started }
-        guard let last = own?.binding.node ?? tables.placeOfBinds(of: task), last != node,
+        guard let last = own?.binding.node ?? tables.placeOfBinds(of: task), last != node, !hasLeft(last),
             [.filled, .unknown].contains(state(on: last).content)
         else { return "" }
         return tables.nodes[last]?.hostname ?? own?.hostname ?? ""
@@ -261,8 +321,15 @@ struct FolderRule {
     func state(on node: NodeID) -> PathState { answers[node]?[path(on: node)] ?? .blank }
     private func state(of record: StoredVolume) -> PathState { answers[record.binding.node]?[record.name] ?? .blank }
     private func fits(_ record: StoredVolume) -> Bool { fitting.contains(record.binding.node) }
-    private func isLive(_ record: StoredVolume) -> Bool {
-        record.folder.flatMap { tables.services[$0.serviceID] } != nil
+    private func isLive(_ record: StoredVolume) -> Bool { tables.hasUser(of: record) }
+    private func hasLeft(_ node: NodeID) -> Bool { released.contains { $0.binding.node == node && isOfSlot($0) } }
+
+    private func isOfSlot(_ record: StoredVolume) -> Bool {
+        record.service == spec.name && record.binding.slot == (need.isOfSlot ? task.slot : 0)
+    }
+
+    private func awaitsBackup(of record: StoredVolume) -> Bool {
+        spec.waitsForBackups && tables.awaitedFolder(around: record.name) != nil
     }
 
     /// A service's only task may get another slot when it is scaled or deployed again.

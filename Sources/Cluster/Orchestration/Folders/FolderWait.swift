@@ -8,6 +8,8 @@ struct FolderWait: Equatable {
         case unanswered
         case unmounted
         case onlyInBackup
+        /// The path is named like a file, and this service may write to its folder.
+        case unwritten(by: String)
         /// The node with this host name has a copy, which the task must not use.
         case copy(on: String, CopyFault)
         /// It is not final for another service's folder, which may have been created since the node's answer.
@@ -23,7 +25,10 @@ struct FolderWait: Equatable {
 
     /// Whether the wait ends without the operator.
     var isTransient: Bool {
-        if case .copy(_, let fault) = reason { fault == .unread || fault == .changing } else { false }
+        switch reason {
+        case .copy(_, .unread), .copy(_, .changing), .unwritten: true
+        default: false
+        }
     }
 
     var cause: Cause {
@@ -36,12 +41,15 @@ struct FolderWait: Equatable {
     ///   - obstacle: why the node does not take the task, to follow its name.
     ///   - creates: whether another node would create the folder.
     func text(for service: String, obstacle: String, creates: Bool) -> String {
-        let release = "`swarmctl service update --label-add \(SlotHomes.label)=false \(service)`"
-        let anyway = "or start the task on these files: \(release), then remove the label"
+        let release = "`swarmctl volume release \(service) \(hostname)`"
+        let anyway = "or start the task on these files: \(release)"
         return switch reason {
         case .elsewhere:
             "its folder \(path) is on node \(hostname), which \(obstacle); copy the folder to another node, or let the "
-                + "task start without its files: \(release)\(creates ? "" : " and mkdir there"), then remove the label"
+                + "task start without its files: \(creates ? "" : "mkdir there, and ")\(release)"
+        case .unwritten(let writer):
+            "waiting up to \(FolderLimits.fileTimeoutSeconds) s for \(writer) to write the file \(path), which otherwise "
+                + "becomes a folder"
         case .unanswered:
             "its folder \(path) may be on node \(hostname), which \(obstacle); if it is not, create the folder on "
                 + "another node with mkdir"

@@ -49,6 +49,7 @@ struct PathPlan {
         for (index, (rule, verdict)) in zip(rules, allowed[node] ?? []).enumerated() where verdict != .lack {
             // A task is assigned once, so its id yields unique ones.
             let (id, creates) = (VolumeID(value: task.id.value &+ UInt128(index)), verdict != .use)
+            records += rule.releases(for: node)
             if creates { created.append(rule.path(on: node)) }
             if let record = rule.record(of: task, on: node, creates: creates, among: known, id: id, now: now) {
                 records.append(record)

@@ -102,6 +102,8 @@ enum FolderLimits {
     static let surveyTimeout = Duration.seconds(5)
     /// Interval at which they are asked again while the task waits.
     static let surveyInterval = Duration.seconds(2)
+    /// Timeout for another service to write a bound file, after which a folder is created in its place.
+    static let fileTimeoutSeconds = 30
     /// The records of removed services that are kept although they hold no task.
     static let idleRecords = 2_000
 }

@@ -125,7 +125,7 @@ extension SchedulingRound {
         let fitting =
             task.nodeID.map { [$0] }
             ?? loads.filter { $0.node.status.wasSeen && demand.mismatch(with: $0.node) == nil }.map(\.id)
-        var rules = needs.map { FolderRule($0, of: task, spec, fitting: fitting, records: records, tables) }
+        var rules = needs.map { FolderRule($0, of: task, spec, fitting: fitting, records: records, tables, now: now) }
         var questions: [NodeID: Set<String>] = [:]
         for node in fitting { questions[node] = Set(hints) }
         for (node, path) in rules.flatMap(\.questions) { questions[node, default: []].insert(path) }

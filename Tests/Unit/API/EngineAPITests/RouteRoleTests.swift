@@ -84,6 +84,7 @@ import Testing
         "GET /swarm/reboot",
         "GET /swarm/network/check", "GET /swarm/volumes/drain", "POST /swarm/volumes/move",
         "POST /swarm/volumes/cancel",
+        "DELETE /swarm/volumes/folders",
         "POST /swarm/volumes/use", "POST /swarm/repositories", "DELETE /swarm/repositories",
         "GET /swarm/coverage", "POST /swarm/coverage/check", "POST /swarm/coverage/backup",
         "POST /swarm/repositories/check", "GET /swarm/backups", "POST /swarm/backups", "POST /swarm/backups/restore",

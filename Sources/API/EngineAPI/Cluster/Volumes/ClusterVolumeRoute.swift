@@ -10,7 +10,7 @@ import Problems
 
 /// The volumes of all nodes, and their moves. An extension of Docker's API.
 enum ClusterVolumeRoute: SubjectRoute {
-    case list, drain, move, cancel, slots, use, folders
+    case list, drain, move, cancel, slots, use, folders, release
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
@@ -20,6 +20,7 @@ enum ClusterVolumeRoute: SubjectRoute {
         case (.post, ["volumes", "cancel"]): self = .cancel
         case (.get, ["volumes", "slots"]): self = .slots
         case (.get, ["volumes", "folders"]): self = .folders
+        case (.delete, ["volumes", "folders"]): self = .release
         case (.post, ["volumes", "use"]): self = .use
         default: return nil
         }
@@ -32,6 +33,7 @@ enum ClusterVolumeRoute: SubjectRoute {
         case .move: try await api.volumeMove(exchange.query)
         case .slots: try await api.slotVolumeList(exchange.query)
         case .folders: try await api.stackFolders(exchange.query)
+        case .release: try await api.releaseFolders(exchange.query)
         case .use: try await api.volumeUse(exchange.query)
         case .cancel: try await api.cancelMove(exchange.query)
         }

@@ -2,12 +2,28 @@ import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
+import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
 
 extension EngineAPI {
     private static let pathsPerRequest = 256
+
+    func releaseFolders(_ query: Query) async throws -> Response {
+        let (name, node) = (try query.required("service"), try query.required("node"))
+        try await write { tables in
+            let service = try Lookup.service(name, in: tables)
+            var random = SeededRandom(seed: UInt64(truncatingIfNeeded: cluster.freshID()))
+            let changes = tables.releaseFolders(of: service, on: node, random: &random)
+            guard changes.isEmpty else { return changes }
+            throw Failure(
+                .failedPrecondition,
+                "no task of \(service.spec.name) waits for a folder on node \(node). If a deployment that moves it "
+                    + "was rolled back, deploy again with --new-volumes")
+        }
+        return Reply.empty(.noContent)
+    }
 
     /// Tells a deployment where a stack has kept data, and which nodes have the given paths.
     func stackFolders(_ query: Query) async throws -> Response {

@@ -23,7 +23,7 @@ struct WriterDeclaration {
     func warnings(for service: Service, in tables: ClusterTables, now: Timestamp) -> [String] {
         let spec = service.spec
         var warnings = tables.protectionWarnings(for: spec) + rivals(in: tables).warnings(for: service)
-        warnings += tables.warnings(ofLostVolumesOf: spec) + service.recentLosses(at: now).map(\.text)
+        warnings += tables.warnings(ofLostVolumesOf: spec) + tables.recentLosses(of: service, at: now).data.map(\.text)
         guard spec.standbyInterval != nil || !spec.backupLabels.isEmpty else { return warnings }
         for entry in VolumeEntry.all(in: tables, now: now, isForProblems: true) where !entry.problems.isEmpty {
             guard tables.services(naming: entry.volume, on: entry.node).contains(where: { $0.id == service.id })

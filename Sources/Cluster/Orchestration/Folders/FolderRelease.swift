@@ -1,0 +1,94 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+extension BoundFolder {
+    /// How a record binds its service. Both exceptions are stored as a record without a service's id, which a leader of
+    /// 0.7.0 takes for that of a removed service.
+    enum Tie {
+        case firm
+        /// The service was scaled to 0, so `create_host_path` may create the folder again.
+        case stopped
+        /// A user lets the service go on without the files.
+        case released
+    }
+
+    var tie: Tie { serviceID.value != 0 ? .firm : use == .refused ? .released : .stopped }
+
+    mutating func stop() { serviceID = ServiceID(value: 0) }
+    mutating func release() { (serviceID, use, isHeld) = (ServiceID(value: 0), .refused, false) }
+}
+
+extension ClusterTables {
+    /// Whether the service that has used the folder still exists, and not just a later one of its name.
+    func hasUser(of record: StoredVolume) -> Bool {
+        guard let folder = record.folder else { return false }
+        guard folder.tie == .stopped else { return services[folder.serviceID] != nil }
+        return service(named: record.service).map { $0.meta.createdAt <= folder.since } ?? false
+    }
+
+    /// Whether the node is removed, or the constraints exclude it. A node that is only down or drained may return.
+    func isRuledOut(_ node: NodeID, by placement: Placement) -> Bool {
+        nodes[node].map { placement.unmetConstraint(on: $0) != nil } ?? true
+    }
+
+    /// The plan of the stack's latest deployment that is writing or watching its services.
+    func runningPlan(ofStack stack: String?) -> DeploymentPlan? {
+        guard let stack else { return nil }
+        let latest = deployments(ofStack: stack).last { $0.isExecuting || $0.phase == .watching }
+        return latest.flatMap { plan(of: $0) }
+    }
+
+    /// Carries out `volume release`: the tasks that wait for folders on that node go on without them.
+    ///
+    /// - Returns: no changes if no task waits for that node.
+    public func releaseFolders(of service: Service, on hostname: String, random: inout SeededRandom) -> [Change] {
+        let known = storedVolumes { $0.folder != nil }
+        let removed = known.filter { nodes[$0.binding.node] == nil && $0.hostname == hostname }.map(\.binding.node)
+        let homes = Set(removed + nodes.sorted.filter { $0.hostname == hostname }.map(\.id)).sorted()
+        var released: [StoredVolume] = []
+        for task in tasks(of: service.id)
+        where task.isSchedulable && task.status.cause == .folderUnavailable && task.status.causeSubject == hostname {
+            for need in PathNeed.all(of: task.spec.container, in: service.spec) {
+                // A task that waits for another service's folder gets a record of its own, so that service stays tied.
+                for node in homes {
+                    let id = VolumeID(using: &random)
+                    var record = need.record(of: task, on: node, among: released + known, self, id: id)
+                    guard need.isRecorded || known.contains(where: { $0.name == record.name }),
+                        !released.contains(record)
+                    else { continue }
+                    var folder = record.folder ?? BoundFolder()
+                    folder.release()
+                    record.folder = folder
+                    released.append(record)
+                }
+            }
+        }
+        return released.map(storing)
+    }
+
+    /// A service's recent losses, apart from the folders that do not hold a task, such as those of logs.
+    public func recentLosses(of service: Service, at now: Timestamp)
+        -> (data: [(time: Timestamp, text: String)], leftFolders: [String])
+    {
+        if service.dataLosses.isEmpty { return ([], []) }
+        let spec = service.spec
+        let created = storedVolumes { $0.service == spec.name && $0.folder?.isCreated == true }.map(\.binding.target)
+        func isOfData(_ loss: DataLoss) -> Bool {
+            !loss.isFolder || created.contains(loss.volume) || spec.task.container.hasDatabaseFiles(at: loss.volume)
+                || spec.isSticky && !service.sticksToVolumes
+        }
+        var (data, folders) = (service, service)
+        data.dataLosses.removeAll { !isOfData($0) }
+        folders.dataLosses.removeAll(where: isOfData)
+        return (data.recentLosses(at: now), folders.recentLosses(at: now).map(\.text))
+    }
+}
+
+extension Service {
+    /// Whether `x-sticky` is about the service's volumes, which move only on purpose.
+    var sticksToVolumes: Bool {
+        spec.isSticky && spec.standbyInterval == nil
+            && (!volumeBindings.isEmpty || spec.task.container.mounts.contains { $0.folderName != nil })
+    }
+}
