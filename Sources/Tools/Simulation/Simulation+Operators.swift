@@ -112,6 +112,7 @@ extension Simulation {
             if options.hasFolders, chance.percent(30) { deleteUnusedFolders(tables) }
             return (newStack(room: options.services - services.count, tables).map { .create(.service($0)) }, nil)
         }
+        if let release = folderRelease(tables) { return (release, nil) }
         guard let service = chance.pick(services), let node = chance.pick(workers(tables)) else { return ([], nil) }
         switch chance.pick(0...9) {
         case 0, 1: return (set(.drain, node), .nodeDrained)
@@ -210,7 +211,7 @@ extension Simulation {
         if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
         if options.kind == .sidecars, chance.percent(40) { spec.mode = .replicated(1) }
-        if options.hasFolders { giveFolder(to: &spec) }
+        if options.hasFolders { giveFolder(to: &spec, tables) }
         if options.kind == .quorums { makeMember(of: &spec) }
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
     }
@@ -276,6 +277,7 @@ extension Simulation {
             if service.spec.task.container.image != image || isStuck || isCutOff || isIdle {
                 changes += update(service) {
                     $0.task.container.image = image
+                    if options.hasFolders { $0.task.placement.constraints = [] }
                     if isIdle { $0.mode = all }
                     if isCutOff { $0.task.networks = [NetworkAttachmentSpec(network: Self.network)] }
                 }

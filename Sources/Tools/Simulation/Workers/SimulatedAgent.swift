@@ -17,6 +17,8 @@ final class SimulatedAgent {
     var volumes = SimulatedVolumes()
     /// The sources of binds that the machine has.
     var folders: [String: PathState.Content] = [:]
+    /// The paths whose files on this machine an operator has given up.
+    var releasedFolders: Set<String> = []
     /// Set while the data disk is full.
     var fullDisk: NodeCondition?
     var leases = SimulatedLeases()
