@@ -32,7 +32,19 @@ extension ProblemSurvey {
             .updateFailed, .warning, of: .stack(stack), name: stack,
             "A deployment of stack \(stack) has failed, and was rolled back", since: since)
         (problem.stack, problem.remedies) = (stack, [Docker.Remedy("See why", "swarmctl", "stack", "status", stack)])
+        problem.details = causeOfRollback(in: stack, at: since)
         return problem
+    }
+
+    /// The failure of the deployment that was rolling back at that time, and what it has left.
+    private func causeOfRollback(in stack: String?, at time: Timestamp) -> [Problem.Detail] {
+        let deployment = stack.map(tables.deployments(ofStack:))?.last {
+            $0.isRolledBack && $0.meta.createdAt <= time && (!$0.isFinished || time <= $0.since)
+        }
+        guard let deployment, let line = deployment.message.split(separator: "\n").first else { return [] }
+        let left = deployment.partialRollback(in: tables)?.split(separator: "\n").dropFirst() ?? []
+        return [Problem.Detail(text: String(line), outline: "cause: \(deployment.cause?.name ?? "unknown")")]
+            + left.map { Problem.Detail.open(String($0)) }
     }
 
     // MARK: Services
@@ -110,6 +122,9 @@ extension ProblemSurvey {
             // After a rollback, only the task still lists the decrypted settings of its version.
             problem.details[0].outline = outline(of: update.message, quotedBytes: update.quotedBytes, about: task)
             if task.status.state == .failed { problem.task = id }
+        }
+        if service.previousSpec == nil {
+            problem.details += causeOfRollback(in: service.spec.stack, at: update.startedAt)
         }
         problem.remedies = [problem.task == nil ? service.tasksRemedy : service.logRemedy]
         if update.state == .paused, service.previousSpec != nil {
