@@ -309,10 +309,10 @@ public struct Agent: Sendable {
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
         hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, subject: String = "",
-        now: Instant,
-        wallClock: Timestamp
+        imagePorts: Set<UInt16> = [], now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .preparing else { return [] }
+        records[id]?.imagePorts = imagePorts
         if let imageHealthcheck {
             records[id]?.healthcheck = (record.healthcheck ?? Healthcheck(test: [])).completed(by: imageHealthcheck)
         }
@@ -443,6 +443,8 @@ public struct Agent: Sendable {
             status.error = exit.code == 0 ? "" : "task: non-zero exit (\(exit.code))"
             if exit.wasOutOfMemory { status.error += ": out of memory" }
             if exit.code != 0 { status.cause = exit.wasOutOfMemory ? .outOfMemory : .nonZeroExit }
+            if exit.code == 0, exit.wasToldToStop { status.cause = .stopped }
+            if let served = ports[id]?.lastReported { status.container?.listeningPorts = served }
         } else if record.status.lacksPort {
             status.cause = .portClosed
             status.setError(record.status.unquotedError, quoting: record.status.quote)
@@ -685,6 +687,7 @@ extension Agent {
             return withReadiness(status, of: id)
         }
         var status = status
+        if status.cause == .portUnopened { status.cause = nil }
         if status.statedCause == Cause(TaskCause.portUnused) {
             status.cause = nil
             status.message = status.container?.health == .starting ? Agent.uncheckedMessage : "started"

@@ -13,6 +13,8 @@ public struct ContainerExit: Hashable, Sendable {
     public var finishedAt: Timestamp
     /// Whether it exited with 0 because the machine's shutdown told it to, so that its work is not complete.
     public var wasShutDown = false
+    /// Whether swarmd had sent it a signal to stop.
+    public var wasToldToStop = false
 
     public init(
         code: Int32, error: String = "", wasOutOfMemory: Bool = false, startedAt: Timestamp? = nil,

@@ -35,6 +35,7 @@ public final class Container: Sendable {
     private let started: Mutex<Timestamp?>
     /// See ``freezeMark``.
     let freezes = Mutex(0)
+    private let stopRequest = Mutex(false)
 
     init(
         _ runtime: ContainerRuntime, _ paths: ContainerPaths, _ connection: SupervisorConnection,
@@ -49,6 +50,9 @@ public final class Container: Sendable {
     }
 
     public var pid: Int32 { process.pid }
+
+    /// Whether this handle has sent the stop signal, or another one that asks programs to exit.
+    public var wasToldToStop: Bool { stopRequest.withLock { $0 } }
 
     /// The program's start time as recorded by the supervisor, so it is the same after a reconnect.
     public var startedAt: Timestamp? { started.withLock { $0 } }
@@ -119,6 +123,7 @@ public final class Container: Sendable {
     /// Sends a signal to the container's first process. A pid 1 ignores signals that it has no handler for, except
     /// SIGKILL and SIGSTOP.
     public func signal(_ number: Int32) async throws {
+        if [SIGTERM, SIGINT, SIGQUIT].contains(number) { stopRequest.withLock { $0 = true } }
         _ = try await connection.request(.signal(number), what: "signal container \(id)")
     }
 
@@ -130,6 +135,7 @@ public final class Container: Sendable {
     public func stop(
         signal number: Int32 = Signal.terminate, grace: Duration, willKill: () async -> Void = {}
     ) async throws -> ExitRecord {
+        stopRequest.withLock { $0 = true }
         if grace > .zero {
             try await ignoringEnd { try await self.signal(number) }
             // A paused container receives the signal only when it is unpaused.

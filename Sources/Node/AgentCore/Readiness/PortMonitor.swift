@@ -9,6 +9,10 @@ struct PortMonitor: Sendable {
     /// Added to all waiting times, so that a task that served before swarmd restarted does not wait again.
     private let waited: Duration
     private var open: Set<UInt16>
+    /// The ports that the image of a stack's task exposes, until it listens at one of them.
+    private var unopened: Set<UInt16>
+    /// The last reported ports that were not empty. A server closes its ports some time before it exits.
+    private(set) var lastReported: [UInt16]?
     /// See ``PortMismatch/local``; nil until the first scan of a task that has already waited.
     private var local: [UInt16: String]?
     private var onLoopbackSince: Instant?
@@ -34,6 +38,7 @@ struct PortMonitor: Sendable {
             return nil
         }
         startedAt = now
+        unopened = task.spec.stack.isEmpty ? [] : record.imagePorts
         waited = status.isServing || status.isInMaintenance ? AgentLimits.listenTimeout : .zero
         open = Set(status.container?.listeningPorts ?? [])
         hasPassed =
@@ -45,6 +50,7 @@ struct PortMonitor: Sendable {
 
     mutating func onScan(_ ports: Set<UInt16>, local: [UInt16: String], now: Instant) {
         open = ports
+        if !unopened.isDisjoint(with: ports) { unopened = [] }
         self.local = local
         onLoopbackSince = mismatch(entry.subtracting(ports)).isOnLoopback ? onLoopbackSince ?? now : nil
         if firstEntryPortAt == nil, !entry.isDisjoint(with: ports) { firstEntryPortAt = now }
@@ -80,7 +86,7 @@ struct PortMonitor: Sendable {
             if age < AgentLimits.listenTimeout { return max(AgentLimits.portScanInterval, min(age / 2, usual)) }
             return max(usual, min(share, ModelLimits.readinessStartInterval))
         }
-        let isComplete = !open.isEmpty && entry.isSubset(of: open)
+        let isComplete = !open.isEmpty && entry.isSubset(of: open) && unopened.isEmpty
         return max(share, min(isComplete ? age : age / 16, AgentLimits.maxPortScanInterval))
     }
 
@@ -110,10 +116,16 @@ struct PortMonitor: Sendable {
         if status.statedCause == nil, status.isServing || now - startedAt >= AgentLimits.listenTimeout {
             noteUnusedPorts(in: &status)
         }
-        // Managers use only the ports of serving tasks, and each change costs them a write.
-        if status.isServing {
+        if status.statedCause == nil, !unopened.isEmpty {
+            status.statedCause = Cause(TaskCause.portUnopened, subject: ExposedPorts.text(of: unopened))
+        }
+        // Each change costs the managers a write. They need the ports of serving tasks, and of those in a stack whose
+        // first check may wait for a set-up service.
+        let awaitsCheck = status.container?.health == .starting || status.container?.isReady == false
+        if status.isServing || awaitsCheck && !hasPassed && !record.task.spec.stack.isEmpty {
             let ranked = open.intersection(entry).sorted() + open.subtracting(entry).sorted()
             status.container?.listeningPorts = ranked.prefix(ModelLimits.listeningPorts).sorted()
+            if !open.isEmpty { lastReported = status.container?.listeningPorts }
         }
         return status
     }

@@ -231,7 +231,8 @@ public final class ContainerTasks: Sendable {
         status.exposedPort = exposedPort
         return PreparedContainer(
             status: status, imageHealthcheck: image.config.healthcheck.map(Healthcheck.init),
-            hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver)
+            hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver,
+            imagePorts: ExposedPorts.tcp(among: image.config.exposedPorts))
     }
 
     /// The task's container, in any state; nil unless this run of the daemon created it or found it running.
@@ -289,8 +290,9 @@ public final class ContainerTasks: Sendable {
         // Emit the `die` event before the unmounts, which may wait for a volume plugin. An error is ignored here,
         // because `awaitEnd` throws it again.
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
-        let exit = try await host.awaitEnd(of: container, id, named: record.task.name)
-        return ContainerExit(exit)
+        var exit = ContainerExit(try await host.awaitEnd(of: container, id, named: record.task.name))
+        exit.wasToldToStop = container.wasToldToStop
+        return exit
     }
 
     /// Stops log forwarding and this daemon's part of the network; container traffic continues.
@@ -426,6 +428,7 @@ struct PreparedContainer {
     var hasEmptyStorage: Bool
     /// The effective log driver, with the node's defaults applied.
     var logDriver: LogDriver?
+    var imagePorts: Set<UInt16>
 }
 
 extension Healthcheck {
