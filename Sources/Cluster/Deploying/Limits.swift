@@ -22,6 +22,8 @@ public enum WaitLimits {
     static let recentFailureTime = Duration.seconds(60)
     /// Timeout for a `service_started` dependency. Its dependents are then deployed anyway.
     static let startTimeout = Duration.seconds(60)
+    /// How long after its start a dependency may take to listen, while a hook or set-up service waits for it.
+    public static let listenTimeout = Duration.seconds(60)
     /// How long a hook waits for the restore of its volumes.
     static let hookDataTimeout = Duration.seconds(86_400)
     /// How long a plan waits for dependencies before it lets other deployments write.

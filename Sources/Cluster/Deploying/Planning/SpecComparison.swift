@@ -36,6 +36,11 @@ public struct SpecComparison {
         return present.isPaused || !present.isWhole || !holds(former, kept) ? (desired, true) : (kept, false)
     }
 
+    /// Whether an update to the spec would leave the service's tasks as they are.
+    func keepsTasks(of present: PresentService, with spec: ServiceSpec) -> Bool {
+        stored(spec).map { present.spec.task.makesSameTask(as: $0.task) } ?? false
+    }
+
     /// Takes back the differences that alone cause no update, which would run jobs and hooks again.
     private func withoutMinorChanges(_ spec: ServiceSpec, of wanted: WantedService, from former: ServiceSpec)
         -> ServiceSpec
@@ -43,6 +48,8 @@ public struct SpecComparison {
         var kept = spec
         // The group's label only places new tasks.
         for label in [ServiceSpec.folderLabel, SharingGroup.label] { kept.labels[label] = former.labels[label] }
+        // Exposed ports matter only when a task starts.
+        kept.labels[ExposedPorts.label] = former.labels[ExposedPorts.label]
         // Running tasks get a new `container_name` without an update.
         kept.labels[ServiceSpec.containerNameLabel] = former.labels[ServiceSpec.containerNameLabel]
         for (index, place) in spec.task.networks.enumerated() where wanted.containerNameNetworks.contains(place.network)

@@ -15,11 +15,13 @@ public struct StackPlanner {
     public var watchesAll = false
     /// The names of the services that are failing before the first change.
     public var failing: Set<String> = []
+    /// The stack's services before the first change, by name.
+    public var facts: [String: ServiceFacts] = [:]
 
     let stack: String
     private(set) var wanted: [WantedService]
     let present: [String: PresentService]
-    private let comparison: SpecComparison
+    let comparison: SpecComparison
 
     private static let shownDigestCharacters = 12
 
@@ -88,7 +90,8 @@ public struct StackPlanner {
     }
 
     private func step(for service: WantedService, restarts: Bool) -> PlannedService {
-        var step = action(for: service, restarts: restarts)
+        let rerun = restarts ? nil : self.rerun(of: service)
+        var step = rerun ?? action(for: service, restarts: restarts)
         (step.procedure, step.dependencies) = (service.procedure, service.dependencies)
         step.isMonitored = watchesAll || rollsBack || service.setsMonitor
         step.wasFailing = failing.contains(step.name)
@@ -100,7 +103,8 @@ public struct StackPlanner {
                     + "swarmctl service update --userns auto \(step.name)")
         }
         guard let spec = step.spec else { return step }
-        if step.action.isChange, let hook = service.procedure.hook {
+        // The hook has run for the version that only starts again.
+        if step.action.isChange, rerun?.action != .restart, let hook = service.procedure.hook {
             let job = hook.job(for: spec, hasTasks: step.action != .create)
             var planned = PlannedService.Hook(job: service.hookImage.map(job.running) ?? job)
             (planned.title, planned.timeout) = (service.hookTitle, hook.timeout)

@@ -13,27 +13,36 @@ extension DeploymentMachine {
 
     // MARK: Dependencies
 
-    /// The conditions are not awaited for an unchanged service, or with `--detach`.
+    /// The conditions are not awaited for an unchanged service.
     func readiness(of index: Int, _ seen: Observation) -> Readiness {
         let (service, own) = (plan.services[index], progress[index])
         guard service.dependencies.allSatisfy({ positions[$0.service].map { progress[$0].isSettled } ?? true }) else {
             return .blocked
         }
-        guard !service.dependencies.isEmpty, service.action.isChange, !plan.skipsConditions,
-            case .due = seen.standing(service, false)
-        else { return .ready }
+        let awaited = awaitedDependencies(of: service)
+        guard !awaited.isEmpty, service.action.isChange, case .due = seen.standing(service, false) else {
+            return .ready
+        }
         guard let facts = seen.facts else { return .decided(.observeTasks) }
         if case let replaced = seen.replaced(), !replaced.isEmpty {
             return .decided(overtaken(replaced.joined(separator: ", "), "", at: seen.now))
         }
         let waited = own.awaitsSince.map(seen.time(since:)) ?? .zero
         var wait: String?
-        for dependency in service.dependencies where !own.givenUp.contains(dependency.service) {
+        for dependency in awaited where !own.givenUp.contains(dependency.service) {
             let other = facts(dependency.service)
             let isOwner = service.spec?.task.networkOwner == dependency.service
             let state = isOwner ? DependencyState.init(_:ofOwner:) : DependencyState.init(_:of:)
             switch other.map({ state(dependency.condition, $0) }) ?? .failed("it was removed") {
-            case .met: continue
+            case .met:
+                // The ports of a sidecar's owner may be the sidecar's own.
+                guard dependency.condition == .started, !isOwner, service.hook != nil || service.spec?.isSetUp == true,
+                    let other, let listener = AwaitedListener(of: other, waited: waited, date: seen.date)
+                else { continue }
+                if listener.isOverdue || timeout.map({ waited >= $0 }) == true {
+                    return unmet(dependency, of: service, .timedOut, listener.denial, at: seen.now)
+                }
+                wait = wait ?? "\(service.name) waits for \(dependency.service) to listen at port \(listener.ports)"
             case .failed(let reason): return unmet(dependency, of: service, .tasksFailed, reason, at: seen.now)
             case .waiting where isMutant("CONDITION_IGNORED"): continue
             case .waiting(let text):
@@ -49,6 +58,18 @@ extension DeploymentMachine {
         guard let wait else { return .ready }
         guard own.awaitsSince == nil else { return .waiting(wait) }
         return .decided(.record(DeploymentEvent(.awaitsDependencies, service.name, at: seen.now)))
+    }
+
+    /// `--detach` waits for a hook, which has one attempt, and so for the start of the new services that it needs.
+    func awaitedDependencies(of service: PlannedService) -> [PlannedService.Dependency] {
+        guard plan.skipsConditions else { return service.dependencies }
+        return service.dependencies.compactMap { dependency in
+            guard service.hook != nil, let index = positions[dependency.service], plan.services[index].action == .create
+            else { return nil }
+            var start = dependency
+            start.condition = .started
+            return start
+        }
     }
 
     /// The trial of a canary does not count.

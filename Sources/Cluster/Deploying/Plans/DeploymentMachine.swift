@@ -193,7 +193,8 @@ public struct DeploymentMachine: Sendable {
             plan.services[$0]
         }
         let skipped = written.filter(\.action.isChange).flatMap { service in
-            service.dependencies.map { "\(service.name) for \($0.service) \($0.condition.infinitive)" }
+            service.dependencies.filter { !awaitedDependencies(of: service).contains($0) }
+                .map { "\(service.name) for \($0.service) \($0.condition.infinitive)" }
         }
         if !skipped.isEmpty { event.lines = ["Not waiting because of --detach: \(skipped.joined(separator: "; "))"] }
         return event

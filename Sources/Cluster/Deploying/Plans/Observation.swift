@@ -1,4 +1,5 @@
 public import ClusterModel
+public import Primitives
 
 /// What a shell of the ``DeploymentMachine`` knows of the cluster.
 public struct Observation {
@@ -16,6 +17,8 @@ public struct Observation {
 
     /// The time since the deployment was created.
     public var now: Duration
+    /// The wall clock's time.
+    public var date = Timestamp.zero
     /// Timeouts count from this time at the earliest: after an outage, tasks need their time again.
     public var steadySince = Duration.zero
     /// The second argument says whether the service goes without its static addresses.

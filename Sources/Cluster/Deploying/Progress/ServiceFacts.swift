@@ -35,6 +35,8 @@ public struct ServiceFacts: Hashable, Sendable {
     public var canary: CanaryRule?
     public var isAsleep = false
     public var isScheduled = false
+    /// The TCP ports of its file's `expose` and `ports`.
+    public var exposedPorts: Set<UInt16> = []
     /// The IDs of the failed tasks whose replicas have used up their restarts; nil if the managers do not say.
     public var exhaustedTasks: [String]?
     /// Whether the service has the spec that is waited for. A rollback that led to it is no failure.
@@ -90,6 +92,8 @@ public struct TaskFacts: Hashable, Sendable {
     public var health = HealthState.none
     /// Nil without a readiness probe.
     public var isReady: Bool?
+    /// See ``ClusterTask/measuredPorts``.
+    public var listeningPorts: [UInt16]?
     public var createdAt: Timestamp?
     /// When it entered its state.
     public var since: Timestamp?

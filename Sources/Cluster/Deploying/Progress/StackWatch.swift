@@ -46,6 +46,9 @@ public struct StackWatch: Sendable {
         crashes = CrashWatch(created: created, timeout: timeout, isPatient: !countsAllFailures)
     }
 
+    /// Judges these services only by whether they run, however soon their tasks fail.
+    public mutating func excuse(_ names: Set<String>) { for name in names { monitored[name] = nil } }
+
     /// - Parameters:
     ///   - neighbours: the names of the services that were failing before, and are unchanged. They do not cut short the
     ///     time of the others.

@@ -40,6 +40,8 @@ extension ClusterTables {
             service.meta.updatedAt, service.spec.canary, service.isAsleep
         )
         facts.isScheduled = service.spec.schedule != nil
+        facts.exposedPorts = ExposedPorts.ports(in: service.spec.labels[ExposedPorts.label])
+        for port in service.spec.ports where port.protocol == .tcp { facts.exposedPorts.insert(port.targetPort) }
         if let old = service.previousSpec?.task.container, case let new = service.spec.task.container {
             facts.newCommand = ServiceFacts.NewCommand(
                 [new.command, new.arguments], replacing: [old.command, old.arguments], labels: service.spec.labels)
@@ -92,6 +94,7 @@ extension TaskFacts {
         let status = task.status
         (state, desiredState, isCanary) = (status.state, task.shownDesiredState, task.isCanary)
         (message, cause) = (status.message, status.knownCause)
+        listeningPorts = task.measuredPorts
         (health, isReady) = (status.container?.health ?? .none, status.container?.isReady)
         (createdAt, since) = (task.meta.createdAt, status.stateSince)
     }

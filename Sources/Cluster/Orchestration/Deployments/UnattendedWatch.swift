@@ -14,6 +14,8 @@ package struct UnattendedWatch: Sendable {
     private var watch: StackWatch
     /// The services that count although the deployment has not changed them.
     private let unchanged: [String]
+    /// The failed set-up services that run again besides its changes. Another failure of theirs undoes nothing.
+    private let retried: [String]
     private let start: Timestamp
     private var nextLook = Timestamp.zero
 
@@ -33,6 +35,9 @@ package struct UnattendedWatch: Sendable {
             service.action != .remove && (service.spec != nil || deployment.rollsBack && !service.wasFailing)
                 && !deployment.changes.contains { $0.name == service.name }
         }.map(\.name)
+        let changes = plan.services.filter(\.action.isChange)
+        let again = changes.filter { $0.action == .restart && $0.wasFailing && $0.former?.holds(for: $0.spec) == true }
+        retried = again.count < changes.count ? again.map(\.name) : []
         start = min(now, max(deployment.since, steadySince))
     }
 
@@ -46,10 +51,11 @@ package struct UnattendedWatch: Sendable {
             + unchanged.filter { !overtaken.contains($0) }
         // An inherited service may be the broken one that this deployment prunes.
         let pruned = Set(deployment.steps.filter { $0.kind == .removal }.map(\.subject))
-        let services = names.filter { !pruned.contains($0) }.compactMap(tables.service(named:)).filter {
-            $0.spec.stack == deployment.stack
-        }
-        .map { tables.facts(of: $0, for: deployment) }
+        let services = names.filter { !pruned.contains($0) && !retried.contains($0) }.compactMap(tables.service(named:))
+            .filter {
+                $0.spec.stack == deployment.stack
+            }
+            .map { tables.facts(of: $0, for: deployment) }
         nextLook = now + DeploymentLimits.intervalPerTask * services.reduce(0) { $0 + $1.tasks.count }
         switch watch.judge(services, at: now - start, date: now).verdict {
         case .waiting: return .waiting

@@ -1,0 +1,43 @@
+public import ClusterModel
+import Primitives
+
+/// A dependency's task that has started, and has yet to listen at a port that its image or file exposes.
+///
+/// Nodes count only ports that clients reach, so the temporary server with which a database sets up its data is none.
+struct AwaitedListener {
+    /// `3306 or 33060`
+    let ports: String
+    let isOverdue: Bool
+
+    var denial: String { "it does not listen at port \(ports)" }
+
+    /// - Parameters:
+    ///   - waited: how long the dependent has waited. A task that was overdue before then is not awaited.
+    ///   - date: the wall clock's time.
+    init?(of service: ServiceFacts, waited: Duration, date: Timestamp) {
+        for task in service.tasks where task.isCurrent && task.isWanted && !task.state.isTerminal {
+            var exposed = service.exposedPorts
+            if task.knownCause == .portUnopened { exposed.formUnion(ExposedPorts.ports(in: task.cause?.subject)) }
+            guard let open = task.listeningPorts, !exposed.isEmpty, exposed.isDisjoint(with: open),
+                task.health != .healthy, task.isReady != true, let start = task.since,
+                date - start < WaitLimits.listenTimeout + waited
+            else { continue }
+            // A worker may share the image of a server. Its former versions have then run without these ports.
+            let former = service.tasks.filter { !$0.isCurrent && $0.state >= .running && $0.state != .rejected }
+            let hasListened = former.contains { !exposed.isDisjoint(with: $0.listeningPorts ?? []) }
+            guard former.isEmpty || hasListened || former.contains(where: { $0.state == .failed }) else { continue }
+            ports = exposed.sorted().map(\.description).joined(separator: " or ")
+            isOverdue = max(date - start, waited - WaitLimits.startTimeout) >= WaitLimits.listenTimeout
+            return
+        }
+        return nil
+    }
+}
+
+extension ServiceSpec {
+    /// Whether a deployment starts the service, it is complete once it exits with 0, and no port declares a server.
+    public var isSetUp: Bool {
+        if mode.isJob { return schedule == nil }
+        return task.restart.condition != .any && ports.isEmpty && httpRoutes.isEmpty
+    }
+}
