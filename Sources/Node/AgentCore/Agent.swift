@@ -711,6 +711,11 @@ extension Agent {
         status.container?.isReady = monitor.isReady
         guard status.state == .running else { return status }
         status.isServing = monitor.isReady
+        if monitor.isUnavailable == false {
+            status.cause = .wrongAnswer
+        } else if status.cause == .wrongAnswer {
+            status.cause = nil
+        }
         status.message = monitor.isReady ? "started" : "running, not ready"
         if monitor.isReady || monitor.fault.isEmpty {
             status.error = monitor.isReady ? "" : "not ready yet"

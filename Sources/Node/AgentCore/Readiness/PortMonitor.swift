@@ -160,7 +160,7 @@ struct PortMonitor: Sendable {
         if verdict.awaited.isSubset(of: open) {
             let fault = isOverdue ? firstAnswer?.fault : nil
             status.message = "waiting until it answers at port \(list)"
-            status.statedCause = Cause(cause, subject: fault == nil ? "" : ListenerFault.badAnswer.rawValue)
+            status.statedCause = Cause(cause, subject: fault == nil ? "" : firstAnswer?.kindOfFault.rawValue ?? "")
             if isOverdue { status.setError("not ready", quoting: ": \(fault ?? "port \(list) has not answered yet")") }
             return
         }
