@@ -28,6 +28,7 @@ public enum ServiceUpdates {
         if spec != service.spec { result.wasLastUpdateUnchanged = false }
         if taskVersionChanges(service.spec, spec) {
             result.taskVersion = nextTaskVersion(service)
+            if service.isProven, service.spec.isSameVersion(as: spec) { result.markAsReturn() }
             result.update = nil
             let hasTrial = spec.canary != nil && service.spec.hasRoutes && service.spec.mode != .replicated(0)
             // A rollback must not roll out a version that has failed, or has not passed its trial as a canary.
@@ -104,6 +105,7 @@ public enum ServiceUpdates {
         if spec.mode != service.spec.mode || !spec.isAutoscaled { result.autoscale = nil }
         (result.previousSpec, result.wasLastUpdateUnchanged) = (service.spec, false)
         if taskVersionChanges(service.spec, spec) { result.taskVersion = nextTaskVersion(service) }
+        if !service.isProven, service.previousSpec?.isSameVersion(as: spec) == true { result.markAsReturn() }
         result.update = UpdateStatus(state: .rollbackStarted, startedAt: now, message: message)
         return result
     }
