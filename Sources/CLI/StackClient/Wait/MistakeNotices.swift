@@ -16,14 +16,22 @@ package struct MistakeNotices {
     package mutating func show(
         _ services: [ServiceFacts], tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient
     ) async {
+        var text: [String] = []
         for notice in watch.notices(about: services, at: .now - start, date: LocalTime.now) {
             guard let task = tasks.first(where: { $0.ID == notice.task }) else { continue }
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
             let lines = await engine.lastWords(of: task)
-            printer.end()
-            for line in [notice.problem] + lines + [serving + "Still waiting, in case it recovers."] {
-                if printer.isQuiet { engine.output.error(line) } else { engine.output.line(line) }
-            }
+            text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
+        }
+        for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {
+            // A rollback of the whole stack would also take back a database that the deployment has upgraded.
+            text.append(
+                "\(service.name) is down: no task is serving. Unless the new version is converting its data, go back "
+                    + "now with `swarmctl service rollback \(service.name)`")
+        }
+        if !text.isEmpty { printer.end() }
+        for line in text {
+            if printer.isQuiet { engine.output.error(line) } else { engine.output.line(line) }
         }
     }
 }
