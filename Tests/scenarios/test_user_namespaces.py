@@ -113,9 +113,17 @@ class UserNamespaces(NamespaceCase):
             self.assertEqual(self.shell(self.app, script).split(), ["70:71"] * count)
             self.assertEqual((self.folder / f"bound/{count}").stat().st_uid, 70)
 
+    def test_added_auto_applies_at_once(self) -> None:
+        self.deploy(self.file())
+        for _ in range(2):
+            self.assertNotIn("no user namespace yet", self.deploy(self.file(userns_mode="auto")).output)
+            self.assertNotEqual(self.root(self.app), 0)
+            self.swarmctl("service", "update", "--userns=host", f"{self.name}_app")
+
     def test_auto_alone_replaces_no_task(self) -> None:
         """Up to 0.6.0, a file with `auto` was stored like one without it."""
-        self.deploy(self.file())
+        older = (release("0.6.0") / "swarmctl", "-H", self.bed.socket(), "stack", "deploy", "--resolve-image=never")
+        self.execute(*older, "-c", self.write("old.yml", self.file(userns_mode="auto")), self.name)
         before = self.tasks(f"{self.name}_app")[0]["ID"]
         for deploy in (QUICK, QUICK | {"labels": ["a=b"]}):
             self.assertIn("no user namespace yet", self.deploy(self.file(userns_mode="auto", deploy=deploy)).output)

@@ -31,6 +31,8 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
     }
 
     static let key = "x-swarm-edition"
+    /// A service with `false` at this key gets no settings from the edition.
+    static let defaultsKey = "x-swarm-defaults"
     /// Processes and threads of one container.
     public static let processLimit: Int64 = 4096
 
@@ -61,6 +63,11 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         return try Edition(year: try field.text(), at: field.place)
     }
 
+    static func exemptServices(in root: Field) -> [Field] {
+        let services: [Field] = (try? root["services"]?.members()) ?? []
+        return services.filter { $0[defaultsKey]?.element.text.flatMap { Scalars.bool($0) } == false }
+    }
+
     /// Adds the edition to files that state none, so that `stack config` shows it.
     func state(in root: inout Element) {
         guard Field(root: root).written(Self.key) == nil, case .map(let entries) = root.without(Self.key).content
@@ -76,6 +83,7 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         // The stack's reader refuses an unknown year.
         let rules: Set<Rule> = (try? stated(in: Field(root: root)))?.rules ?? []
         var cases: [String] = []
+        let exempt = exemptServices(in: Field(root: root))
         let closed = InternalServices(in: root)
         if rules.contains(.closesInternalNetworks) {
             try closed.close(in: &root)
@@ -91,6 +99,7 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
             let names = setUp.likely.joined(separator: ", ")
             cases.append("a service without restart runs again each time it exits with 0 (\(names))")
         }
+        for service in exempt { try root.change(["services", service.key]) { $0 = service.element } }
         guard !cases.isEmpty else { return nil }
         return "unlike with Compose, \(cases.joined(separator: ", and ")): to change that, write "
             + "\(key): \(Edition.year2027.rawValue) at the file's top"

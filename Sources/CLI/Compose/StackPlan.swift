@@ -135,6 +135,9 @@ public struct ServicePlan: Hashable, Sendable {
     public var choosesEndpointMode = false
     /// Whether the file has a `monitor` period for updates. The first deployment is then watched strictly.
     public var setsMonitor = false
+    public var edition: Edition?
+    /// See ``ServiceProcedure/appliesUserNamespace``.
+    public var appliesUserNamespace = true
     /// The values of the stored variables that it uses.
     public var storedValues: [String] = []
     /// Sorted by target.

@@ -45,7 +45,7 @@ extension StackDeployment {
                 let request = RevisionRequest(Procedures: procedures.map(ProcedureView.init))
                 try await engine.send("POST", ["stacks", plan.name, "revisions"], [], request)
                 return
-            } catch  where procedures.contains(where: { !$0.isEmpty }) {
+            } catch  where procedures.contains(where: { !$0.withoutFileReading.isEmpty }) {
                 engine.output.warning(
                     "the history and `stack export` lack x-pre-deploy and depends_on of these files: \(error)")
             } catch {
@@ -53,6 +53,20 @@ extension StackDeployment {
             }
         }
         if case .revision = memory { _ = try? await engine.rememberStack(plan.name) }
+    }
+
+    /// Finds the services whose `userns_mode: auto` may be as old as their tasks.
+    mutating func deferUserNamespaces() async throws {
+        let lacking = plan.services.indices.filter { index in
+            let spec = plan.services[index].spec
+            guard spec.task.container.userNamespace == .auto, let present = existing(spec.name) else { return false }
+            return present.Spec.TaskTemplate?.ContainerSpec?.Labels?[UserNamespace.label] == nil
+        }
+        if lacking.isEmpty { return }
+        let known = try await engine.procedures(ofStack: plan.name).filter(\.appliesUserNamespace).map(\.service)
+        for index in lacking {
+            plan.services[index].appliesUserNamespace = known.contains(plan.services[index].spec.name)
+        }
     }
 
     /// The service specs of all revisions that the stack can be rolled back to.

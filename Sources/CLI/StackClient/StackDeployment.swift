@@ -157,6 +157,7 @@ package struct StackDeployment {
         let isNew = objects.services(of: plan.name).isEmpty
         async let mounts = isNew ? [] : engine.slotVolumes()
         async let keepers = isNew ? [] : engine.servicesWithVolumes()
+        try await deferUserNamespaces()
         try await admitContainerNames()
         verdict = try await policyVerdict()
         slotVolumes = try await mounts

@@ -72,6 +72,7 @@ struct StackReader {
             // The reader has the only references meanwhile, so that appending does not copy.
             (diagnostics, links) = (Diagnostics(), [])
             services.append(try reader.read())
+            services[services.count - 1].edition = edition
             services[services.count - 1].storedValues = reader.storedValues
             diagnostics = reader.stack.diagnostics
             links = reader.stack.links
@@ -79,6 +80,7 @@ struct StackReader {
             try diagnostics.budget.checkTime(at: service.keyPlace)
         }
         try edition?.check(misspeltKeys: diagnostics.misspeltKeys)
+        webDefaults.exempt = Set(Edition.exemptServices(in: root).map(\.key))
         if edition?.rules.contains(.compressesResponses) == true, loader.addsRouteOptions,
             let section = root["services"]
         {
@@ -89,6 +91,7 @@ struct StackReader {
         try checkTrafficRules(of: services, in: root)
         if edition?.rules.contains(.guardsWebServices) == true, let section = root["services"] {
             webDefaults.fill(&services, writtenIn: section)
+            for hint in webDefaults.hints { diagnostics.add(hint) }
         }
         if edition?.rules.contains(.awaitsBackups) == true { webDefaults.awaitBackups(&services) }
         if edition?.rules.contains(.containsServices) == true, let section = root["services"] {

@@ -21,6 +21,7 @@ extension ServicePlan {
                 }
             return dependency
         }.filter { !$0.isPlain }
+        (procedure.edition, procedure.appliesUserNamespace) = (edition?.rawValue ?? "", appliesUserNamespace)
         return procedure
     }
 }

@@ -4,7 +4,7 @@ extension WebDefaults {
     /// Gives each service the protections about which its files say nothing, and makes those that they ask for binding.
     mutating func contain(_ services: inout [ServicePlan], writtenIn section: Field, for loader: ComposeLoader) {
         for index in services.indices {
-            guard let written = section[services[index].key] else { continue }
+            guard let written = section[services[index].key], !exempt.contains(written.key) else { continue }
             func isStated(_ field: Field?) -> Bool { field?.isNullOrEmpty == false }
             let path = ["services", written.key]
             var task = services[index].spec.task

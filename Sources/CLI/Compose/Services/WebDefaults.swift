@@ -4,14 +4,17 @@ import ClusterModel
 ///
 /// They follow from the services as read, since routes and ports have many spellings.
 struct WebDefaults {
-    private static let rebalancePause = "2m"
+    static let rebalancePause = "2m"
     /// The settings that were filled in, by their keys from the top of a file.
     var filled: [(path: [String], value: String)] = []
+    /// The keys of the services that get none: see ``Edition/defaultsKey``.
+    var exempt: Set<String> = []
+    var hints: [ComposeWarning] = []
     /// The routes in `x-http` that got `compress`.
     private var compressed: [(service: String, number: Int)] = []
 
     mutating func compress(_ services: inout [ServicePlan], writtenIn section: Field) {
-        for index in services.indices {
+        for index in services.indices where !exempt.contains(services[index].key) {
             let key = services[index].key
             for route in services[index].spec.httpRoutes where !route.usesHTTP2 {
                 let label = HTTPRoute.label(.compress, ofRoute: route.number)
@@ -28,11 +31,12 @@ struct WebDefaults {
 
     mutating func fill(_ services: inout [ServicePlan], writtenIn section: Field) {
         for index in services.indices where !services[index].spec.mode.isJob {
-            guard let written = section[services[index].key] else { continue }
+            guard let written = section[services[index].key], !exempt.contains(written.key) else { continue }
             // Invalid routes are refused where they are read, or by the managers.
             let routes: [HTTPRoute] = (try? HTTPRoute.all(in: services[index].spec.labels)) ?? []
             let hasClients = !routes.isEmpty || !services[index].spec.ports.isEmpty
             if hasClients, Self.mayRunTwice(services[index], written) { startFirst(&services[index].spec, written) }
+            if !routes.isEmpty { hintAtOutage(of: services[index], written) }
             if let route = routes.first(where: { !$0.usesHTTP2 }) { awaitAnswer(of: &services[index], at: route) }
             if Self.mayRunTwice(services[index], written) { spread(&services[index].spec, written) }
         }
@@ -45,7 +49,8 @@ struct WebDefaults {
             let isTied =
                 service.spec.localVolumeTie == .firm
                 && !service.spec.backupLabels.keys.contains { $0.contains(".Node.") }
-            guard !isTied, labels[SlotHomes.label] != "false", labels[AwaitedData.label] == nil
+            guard !isTied, !exempt.contains(service.key), labels[SlotHomes.label] != "false",
+                labels[AwaitedData.label] == nil
             else { continue }
             services[index].spec.labels[AwaitedData.label] = "true"
             filled.append((["services", service.key, "deploy", "labels", AwaitedData.label], "true"))
@@ -101,6 +106,32 @@ struct WebDefaults {
         let hasPort = mode == "host" || mode.hasPrefix("service:") || spec.ports.contains { $0.mode == .host }
         let hasIdentity = spec.memberGroup != nil || service.networks.contains { $0.address != nil }
         return !(writes || hasDevice || hasPort || hasIdentity)
+    }
+
+    private mutating func hintAtOutage(of site: ServicePlan, _ written: Field) {
+        guard !Self.mayRunTwice(site, written), written["deploy"]?["update_config"]?.written("order") == nil else {
+            return
+        }
+        // Other replicas serve meanwhile.
+        if case .replicated(let count) = site.spec.mode, site.spec.update.parallelism != 0,
+            count > site.spec.update.parallelism
+        {
+            return
+        }
+        // Two tasks never share an anonymous volume.
+        var rest = site
+        rest.spec.task.container.mounts.removeAll {
+            if case .volume("", _, _) = $0.source { false } else { true }
+        }
+        let remedy =
+            Self.mayRunTwice(rest, written)
+            ? "If two tasks may share its files (uploads, but no database such as SQLite, and no VOLUME of its image), "
+                + "set deploy.update_config.order to start-first, and otherwise to stop-first"
+            : "It cannot run twice: to accept that, set deploy.update_config.order to stop-first"
+        hints.append(
+            ComposeWarning(
+                "\(written.path) stops first in an update, so the site is down until the new version answers. \(remedy)",
+                at: written.keyPlace, cause: .hint))
     }
 
     private mutating func startFirst(_ spec: inout ServiceSpec, _ written: Field) {

@@ -21,12 +21,40 @@ public struct StackWriter {
         of stack: String, services: [String: ServiceSpec], procedures: [ServiceProcedure] = [],
         networks: [Docker.Network]
     ) -> String {
+        func text(_ specs: [String: ServiceSpec], _ edition: Edition?, exempt: Set<String> = []) -> String {
+            write(stack, specs, procedures, networks, edition, exempt: exempt)
+        }
+        func read(_ text: String) -> [ServicePlan] {
+            let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
+            return (try? ComposeLoader.load(standalone: file, stack: stack).services) ?? []
+        }
+        let plain = text(services, nil)
+        guard let edition = procedures.compactMap({ Edition(rawValue: $0.edition) }).first else { return plain }
+        // As a stated label, it would untie the service from a volume that an edit adds.
+        var specs = services
+        for (key, spec) in services where spec.labels[Rebalance.label] == WebDefaults.rebalancePause {
+            specs[key]?.labels[Rebalance.label] = nil
+        }
+        // The edition must not fill in a setting that a service has declined, or lacks since a change by hand.
+        let same = zip(read(plain), read(text(specs, edition))).filter { $0.0.spec == $0.1.spec }.map { $0.0.key }
+        let exempt = Set(services.keys).subtracting(same)
+        for key in exempt { specs[key] = services[key] }
+        return text(specs, edition, exempt: exempt)
+    }
+
+    private static func write(
+        _ stack: String, _ services: [String: ServiceSpec], _ procedures: [ServiceProcedure],
+        _ networks: [Docker.Network], _ edition: Edition?, exempt: Set<String>
+    ) -> String {
         let addressed = services.values.flatMap(\.task.networks).filter { $0.address != nil }
         var writer = StackWriter(stack: stack, networks: networks, addressed: Set(addressed.map(\.network.description)))
-        let written = services.sorted { $0.key < $1.key }.map { key, spec in
-            (key, writer.service(spec, key: key, procedures.first { $0.service == spec.name }))
+        let written = services.sorted { $0.key < $1.key }.map { key, spec -> (String, Element?) in
+            let service = writer.service(spec, key: key, procedures.first { $0.service == spec.name })
+            return (key, exempt.contains(key) ? service?.appending(Edition.defaultsKey, .value(false)) : service)
         }
-        var sections: [(String, Element?)] = [("services", .map(written))]
+        var sections: [(String, Element?)] = [
+            (Edition.key, edition.map { .value($0.rawValue) }), ("services", .map(written)),
+        ]
         for section in ["networks", "volumes", "secrets", "configs"] {
             let objects = (writer.declared[section] ?? []).filter {
                 section != "networks" || $0.key != StackReader.defaultNetwork || $0.definition != .emptyMap

@@ -183,6 +183,16 @@ import Testing
         }
     }
 
+    @Test func `The text keeps the edition`() async throws {
+        try await FakeEngine.serve { engine in
+            let file = "x-swarm-edition: 2027\nservices: {web: {image: 'web:1', pids_limit: -1}}"
+            let deployed = try await ComposeFolder().stack("deploy", file, "--detach", "--on-failure=keep", on: engine)
+            #expect(deployed.status == 0, "\(deployed)")
+            let source = try await client(engine).stackSource("app")
+            #expect(source.compose.hasPrefix("x-swarm-edition: ") && source.notes.count == 1, "\(source)")
+        }
+    }
+
     @Test func `The text of a deployed stack changes nothing and has no secret`() async throws {
         try await FakeEngine.serve { engine in
             let deployed = try await ComposeFolder().stack("deploy", Self.large, "--detach", on: engine)
