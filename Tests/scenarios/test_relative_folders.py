@@ -28,7 +28,7 @@ class FolderCase(LabCase):
     def laptop(self, file: dict[str, Any], *role: str, **options: Any) -> Result:
         """Deploys over TLS, from another folder than `deploy`."""
         client = (self.lab.swarmctl, "--context", self.name)
-        if not (self.folder / "laptop").exists():
+        if not (self.folder / "laptop/compose.yml").exists():
             invitation = self.swarmctl("user", "add", self.name, *(role or ["--admin"]), "-q").text
             self.execute(self.lab.swarmctl, "context", "add", self.name, invitation)
             eventually(lambda: self.execute(*client, "whoami"))
