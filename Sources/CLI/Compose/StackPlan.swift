@@ -146,6 +146,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var createdBinds: Set<String> = []
     /// Set if `container_name` has added an alias in any of the networks.
     public var containerName: ContainerAlias?
+    /// The TCP ports of `expose`.
+    public var exposedPorts: Set<UInt16> = []
 }
 
 /// A network of a service.

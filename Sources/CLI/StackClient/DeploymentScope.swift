@@ -13,6 +13,10 @@ struct DeploymentScope {
     var changed: Set<String> = []
     /// The names of the services that were failing before its first change.
     var failing: Set<String> = []
+    /// The names of the services that it only starts again. That is no change of a failing one.
+    var restarted: Set<String> = []
+    /// The names of the unchanged services whose crashes do not hold it up.
+    var excused: Set<String> = []
     /// Whether its rollback undoes only its own changes. Otherwise any change by another command ends it.
     var undoesOnlyOwn = false
     /// A commit has no user who could repeat the command, so it goes on where a command fails.
@@ -25,7 +29,10 @@ struct DeploymentScope {
     private(set) var hasMetOthers = false
 
     /// The names of the failing services that it has left as they were. A deployment without changes has none.
-    var neighbours: Set<String> { changed.isEmpty ? [] : failing.subtracting(changed) }
+    var neighbours: Set<String> {
+        let own = changed.subtracting(restarted.intersection(failing))
+        return own.isEmpty ? [] : failing.subtracting(own)
+    }
 
     /// Takes note of other commands' changes. A service that was only scaled is judged with its new number of replicas,
     /// and any other is no longer judged.

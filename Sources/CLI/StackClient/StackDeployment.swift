@@ -31,6 +31,8 @@ package struct StackDeployment {
     package let notes: DeploymentNotes
     package let recorder: DeploymentRecorder
     var scope = DeploymentScope()
+    /// The stack's services and tasks before the first change.
+    var formerFacts: [ServiceFacts] = []
     /// The stack's services when the deployment began; nil before that.
     private(set) var baseline: [Docker.Service]?
     /// Called with the turn, before the first change.
@@ -88,7 +90,7 @@ package struct StackDeployment {
         try await resolveImages()
         try await addRepositories()
         try await retakeTurn()
-        if undoes { try await noteFailingServices() }
+        try await noteFormerState()
         let removals = prunes ? surplusServices : []
         recorder.plan(removals.map { DeploymentRecorder.Step(.removal, $0.Spec.Name ?? $0.ID) })
         scope.changed.formUnion(removals.compactMap(\.Spec.Name))

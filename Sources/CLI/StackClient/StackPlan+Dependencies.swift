@@ -1,5 +1,6 @@
 import ClusterModel
 package import Compose
+import Deploying
 
 extension StackPlan {
     /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
@@ -9,6 +10,12 @@ extension StackPlan {
         for index in services.indices where !services[index].dependencies.isEmpty {
             services[index].spec.labels[StackPlan.dependenciesLabel] =
                 services[index].dependencies.map(\.service).joined(separator: ",")
+        }
+        let waiting = services.filter { $0.preDeploy != nil || $0.spec.isSetUp }
+        let awaited = Set(waiting.flatMap(\.dependencies).map(\.service))
+        for (index, service) in services.enumerated()
+        where awaited.contains(service.key) && !service.exposedPorts.isEmpty {
+            services[index].spec.labels[ExposedPorts.label] = ExposedPorts.text(of: service.exposedPorts)
         }
     }
 

@@ -20,6 +20,8 @@ struct StackWait {
     var scope = DeploymentScope()
     /// The names of the services in networks that are not the stack's.
     var guests: Set<String> = []
+    /// The options that deploy a crashing program without a failure; nil if the user cannot give any.
+    var detachOptions: String?
 
     func run() async throws {
         var own = self
@@ -30,6 +32,7 @@ struct StackWait {
     mutating func watch() async throws {
         let start = ContinuousClock.now
         var watch = StackWatch(stack: stack, timeout: options.limit, plan: plan, guests: guests)
+        watch.excuse(scope.excused)
         var printer = ProgressPrinter(isQuiet: options.quiet, to: engine.output)
         defer { printer.end() }
         var data = DataWait()
@@ -80,7 +83,12 @@ struct StackWait {
     private func error(for failure: CommandFailure, _ progress: StackProgress, _ look: StackSnapshot) async -> any Error
     {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
-        return scope.error(for: await engine.explained(failure, by: culprits), open: progress.open.map(\.name))
+        var failure = await engine.explained(failure, by: culprits)
+        if let detachOptions, progress.open.contains(where: \.facts.crashesInFirstVersion) {
+            failure.message +=
+                "\nIf it needs a later step, such as creating its schema, use x-pre-deploy or deploy with \(detachOptions)."
+        }
+        return scope.error(for: failure, open: progress.open.map(\.name))
     }
 
     /// Prints where the tasks run, and which have completed.

@@ -55,6 +55,7 @@ struct KubernetesWorkload {
         if name != objects.short(spec.name) { note("its name becomes \(name), also for its clients") }
         let derived = [
             StackLabels.namespace, StackLabels.image, StackLabels.folder, StackLabels.templates, SharingGroup.label,
+            ExposedPorts.label,
             ServiceSpec.spellingLabel,
             ServiceSpec.createdBindsLabel,
         ]

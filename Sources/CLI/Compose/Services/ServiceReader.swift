@@ -71,12 +71,14 @@ struct ServiceReader {
             setsMonitor = try monitor.duration() != .zero
         }
         let containerName = try containerName()
+        // As in Docker's stacks, no value of this key is an error.
+        let exposed: [String] = (try? service["expose"]?.texts()) ?? []
         return ServicePlan(
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
             choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
             relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
-            containerName: containerName)
+            containerName: containerName, exposedPorts: ExposedPorts.tcp(among: exposed))
     }
 
     private func checkName() throws(ComposeError) {

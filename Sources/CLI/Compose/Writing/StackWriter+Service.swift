@@ -11,6 +11,8 @@ extension StackWriter {
         let dependencies = (spec.labels[StackLabels.dependencies] ?? "").split(separator: ",").map(String.init)
         var members = Self.program(container)
         members.append(("ports", .list(spec.ports.map(Self.port))))
+        let exposed = ExposedPorts.ports(in: spec.labels[ExposedPorts.label])
+        members.append(("expose", .texts(exposed.sorted().map(\.description))))
         members += mounts(container.mounts, created: spec.createdBindTargets)
         var derived = [OwnHostLines.domainLabel, UserNamespace.label]
         if let owner = spec.task.networkOwner {
@@ -166,7 +168,7 @@ extension StackWriter {
     private func deploy(_ spec: ServiceSpec) -> Element? {
         let derived = [
             StackLabels.image, StackLabels.dependencies, StackLabels.folder, SharingGroup.label,
-            ServiceSpec.createdBindsLabel, StackLabels.templates,
+            ServiceSpec.createdBindsLabel, ExposedPorts.label, StackLabels.templates,
         ]
         var labels = spec.labels.filter { !derived.contains($0.key) }
         if spec.hasStableNames { labels[StableNames.label] = nil }

@@ -31,6 +31,7 @@ extension StackDeployment {
     /// Plans the services, and has the leader execute the plan. If the cluster takes none, this client does.
     mutating func deployServices(pruning surplus: [Docker.Service], sharers: Set<String>) async throws {
         execution = try await executionPlan(pruning: surplus, sharers: sharers)
+        try await noteUnchangedFailures()
         await warnOfVolumes(in: execution)
         var run = Execution(
             machine: DeploymentMachine(execution, stack: plan.name, timeout: wait.limit),
@@ -45,7 +46,10 @@ extension StackDeployment {
     /// - Throws: ``CommandFailure`` for the event of a failure.
     mutating func take(_ event: DeploymentEvent, _ run: inout Execution) async throws {
         run.printer.end()
-        if event.kind.isFailure { throw await explanation(of: event, &run) }
+        if event.kind.isFailure {
+            let error = await explanation(of: event, &run)
+            throw await keepingSlowDependencies(after: event, error)
+        }
         note(event, &run)
         if [.written, .kept].contains(event.kind), run.step(event.subject)?.action != .remove {
             try await startEmpty(event.subject)
@@ -94,6 +98,7 @@ extension StackDeployment {
     ) async throws -> DeploymentMachine.Directive {
         while true {
             var seen = Observation(now: now, standing: standing)
+            seen.date = LocalTime.now
             seen.image = { [self] in existing($0)?.Spec.TaskTemplate?.ContainerSpec?.Image }
             if let look = run.look { seen.facts = { [requested] in look.facts(ofService: $0, requested) } }
             if let writer = run.writer { seen.formerWriter = { writer } }
@@ -206,14 +211,6 @@ extension StackDeployment {
 
     // MARK: The watch
 
-    /// Notes the services that are failing before the first change, and so are no reason for a rollback.
-    mutating func noteFailingServices() async throws {
-        // The changes of an earlier attempt look like services that were failing before.
-        guard !isContinuation, !objects.services(of: plan.name).isEmpty else { return }
-        let look = try await StackSnapshot(at: plan.name, engine)
-        scope.failing = Set(look.facts(look.requested).filter { $0.isFailing(at: LocalTime.now) }.map(\.name))
-    }
-
     /// Waits until the services have converged.
     mutating func watch(since beginning: ContinuousClock.Instant) async throws {
         if scope.isOfCommit {
@@ -228,6 +225,7 @@ extension StackDeployment {
         let own = Set(plan.networks.filter { if case .created = $0 { true } else { false } }.map(\.name))
         let guests = plan.services.filter { !own.isSuperset(of: $0.networks.map(\.network)) }
         stackWait.guests = Set(guests.map(\.spec.name))
+        if !scope.isOfCommit { stackWait.detachOptions = undoes ? "--detach --on-failure keep" : "--detach" }
         defer { (requested, scope) = (stackWait.requested, stackWait.scope) }
         try await stackWait.watch()
     }

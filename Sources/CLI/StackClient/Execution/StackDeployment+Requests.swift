@@ -46,7 +46,9 @@ extension StackDeployment {
     private func decision(for step: PlannedService, isPlain: Bool) throws -> StackObjects.Step? {
         guard var service = servicePlan(step.name) else { return nil }
         for index in service.networks.indices where isPlain { service.networks[index].address = nil }
-        return try objects.step(for: service, resolution: resolution(for: service), restarts: step.action == .restart)
+        let forced: UInt64 = existing(step.name)?.Spec.TaskTemplate?.ForceUpdate ?? 0
+        let restarts = step.action == .restart || (step.spec?.task.forceUpdate ?? 0) > forced
+        return try objects.step(for: service, resolution: resolution(for: service), restarts: restarts)
     }
 
     /// The planned givers that have not released their ports by an update of their own since.

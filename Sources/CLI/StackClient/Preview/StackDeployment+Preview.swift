@@ -13,6 +13,7 @@ extension StackDeployment {
         if prunes { try checkPruning() }
         let images = try await expectImages()
         try await resolveImages(awaited: Set(images.keys))
+        try await noteFormerState()
         var preview = StackPreview(stack: plan.name)
         preview.verdict = verdict?.findings.isEmpty == false ? verdict : nil
         preview.objects = try await missingRepositories().map {
@@ -191,7 +192,8 @@ extension StackDeployment {
             let cause = step.procedure?.dependencies.first {
                 $0.restarts && changed.contains("\(plan.name)_\($0.service)")
             }
-            preview.notes.append(cause.map { "restarted, because \($0.service) changes" } ?? "runs again (--run-jobs)")
+            let other = spec.mode.isJob ? "runs again (--run-jobs)" : "restarted, because \(step.details)"
+            preview.notes.append(cause.map { "restarted, because \($0.service) changes" } ?? other)
         }
         if let hook = step.hook { preview.notes.append("x-pre-deploy runs first: \(hook.title)") }
         return preview

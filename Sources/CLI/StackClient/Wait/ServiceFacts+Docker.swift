@@ -29,6 +29,8 @@ extension ServiceFacts {
         (updatedAt, isAsleep) = (Timestamp(rfc3339: service.UpdatedAt), service.isAsleep)
         (exhaustedTasks, self.isAsRequested) = (service.ExhaustedTasks, isAsRequested)
         isScheduled = labels.keys.contains(where: JobSchedule.isLabel)
+        exposedPorts = ExposedPorts.ports(in: labels[ExposedPorts.label])
+        for port in service.claimedPorts where port.protocol == .tcp { exposedPorts.insert(port.targetPort) }
         activity = service.activities(of: tasks).first?.line
         if let old = service.PreviousSpec?.TaskTemplate?.ContainerSpec, let new = spec.TaskTemplate?.ContainerSpec {
             let former: [[String]] = [old.Command ?? [], old.Args ?? []]
@@ -63,6 +65,7 @@ extension TaskFacts {
         (state, desiredState) = (Self.states[status.State] ?? .new, Self.states[task.DesiredState] ?? .new)
         (error, message) = (status.Err.map(TerminalText.line) ?? "", TerminalText.line(status.Message ?? ""))
         (cause, isCanary, isReady) = (status.knownCause, task.Canary == true, status.ContainerStatus?.Ready)
+        listeningPorts = status.ContainerStatus?.ListeningPorts
         if let text = status.ContainerStatus?.Health { health = .known(text) ?? .starting }
         (createdAt, since) = (Timestamp(rfc3339: task.CreatedAt), status.Timestamp.flatMap { Timestamp(rfc3339: $0) })
     }

@@ -65,6 +65,9 @@ struct StackStatus: EngineCommand {
         let (now, shown) = (LocalTime.now, found.present)
         guard !all else { return DeploymentText.table(of: found, now: now).forEach(Console.row) }
         DeploymentText.lines(of: shown, now: now).forEach(Console.row)
+        do { try await engine.lastOutput(of: shown).forEach(Console.row) } catch {
+            Console.warning("the output of its tasks cannot be read: \(error)")
+        }
         let others = found.filter { !$0.isFinished && $0.ID != shown.ID }
         if !others.isEmpty {
             (["", "Also under way:"] + DeploymentText.table(of: others, now: now)).forEach(Console.row)
