@@ -206,7 +206,9 @@ struct TransferPass {
                 if isOwner, isBecomingCopy { return transfer }
                 // An order to delete would hit a complete copy that has joined this transfer since the last report.
                 let hasBase = transfer.volumes.contains { target.volumes.named($0)?.copy?.dataTime != nil }
-                if hasBase, !target.hasAnyCopy(for: transfer) { return isLeft ? transfer : remembered(transfer) }
+                if hasBase, target.completeCopies(for: transfer).isEmpty {
+                    return isLeft ? transfer : remembered(transfer)
+                }
                 switch tables.retention(after: transfer, on: target) {
                 case .hold: return transfer
                 case .keepAside:

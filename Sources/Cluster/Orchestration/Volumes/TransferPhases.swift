@@ -136,6 +136,8 @@ extension TransferPass {
         var next = transfer.with(CauseText.sourceRemoved)
         next.cause = .sourceRemoved
         if !isWaiting { next.since = now }
+        // A copy that only the cluster's backup lists may be gone.
+        guard target.description?.restoredAt == nil else { return next }
         if copy.stage != .final, let patience,
             !hasSourceStopped(transfer, patience: isFenced ? .zero : patience, since: next.since)
         {

@@ -254,6 +254,39 @@ import Testing
         #expect(test.tables.transfers.first { $0.id == move.id }?.keepsCopy == true)
     }
 
+    @Test mutating func `A cancelled move keeps its base beside the incomplete copy of a new volume`() throws {
+        test.copyLimit = .caughtUp
+        try test.update(db) { $0.task.container.mounts.append(TransferWorld.mount("logs")) }
+        try test.play()
+        try test.move(from: 0, to: 1)
+        let (move, target) = (try test.transfer(), try test.node(1))
+        try #require(target.hasAnyCopy(for: move) && target.completeCopies(for: move).isEmpty && complete == [0, 1])
+        try test.cancel(on: 0)
+        try test.settle()
+        // The target has finished a round before it hears of the cancellation.
+        let copy = VolumeCopy(transfer: move.id, stage: .consistent, dataTime: test.world.now)
+        try test.report(1) { for name in move.volumes { $0[name]?.copy = copy } }
+        try test.play()
+        #expect(complete == [0, 1])
+        test.copyLimit = .final
+        try test.play(for: 900, step: 100)
+        #expect(complete.count == 2 && test.phases == [.standby])
+    }
+
+    @Test(arguments: [true, false])
+    mutating func `After a restore, only a reported copy takes over from a removed node`(isLeft: Bool) throws {
+        var report = try #require(test.node(1).description)
+        if !isLeft { report.volumes = [] }
+        test.silent = [0, 1]
+        try test.apply(test.tables.reportsOutdated(byRestoreAt: test.world.now))
+        try test.remove(0)
+        try test.play(for: 120, step: 20)
+        #expect(test.phases == [.standby])
+        try test.apply([.observeNode(test.ids[1], test.node(1).status, report)])
+        try test.settle()
+        #expect(test.phases.contains(.takenOver) == isLeft)
+    }
+
     @Test mutating func aRestoredClusterDoesNotTrustAFinalCopy() throws {
         let revived = try test.transfer()
         try test.report(1) { $0["data"]?.copy?.stage = .final }
