@@ -145,7 +145,9 @@ public struct VolumeUse {
     }
 
     /// The slot's mounts of other volumes that have data.
-    private var siblings: [SlotMount] {
+    private var siblings: [SlotMount] { siblings(of: mount) }
+
+    private func siblings(of mount: SlotMount) -> [SlotMount] {
         SlotMount.all(of: mount.service, in: tables).filter {
             $0.slot == mount.slot && $0.binding != nil && $0.binding?.volume != mount.binding?.volume
         }
@@ -170,7 +172,12 @@ public struct VolumeUse {
 
     /// Prefers the node of the slot's other volumes, then that of its former data, unless another one is healthier.
     private func nodeForNewVolume() -> Node? {
-        if let node = siblings.compactMap({ $0.place(in: tables) }).first { return node }
+        let own = siblings.compactMap { $0.place(in: tables) }
+        // The slots that share the volume get the new one too, and need it beside their other volumes.
+        let others = sharers.filter { $0.key != mount.key }.flatMap(siblings(of:)).compactMap { $0.place(in: tables) }
+        let common = own.first { node in others.contains { $0.id == node.id } }
+        let fitting = others.first { $0.isAvailable && $0.satisfies(mount.service.spec.task.placement) }
+        if let node = common ?? own.first ?? fitting { return node }
         let probe = mount.probe
         let ranked = SchedulingRound(tables, for: [probe], now: now).outlook(for: probe).compactMap(\.candidate)
         let sicker = Set(ranked.filter { [least = ranked.min()?.handicap] in $0.handicap != least }.map(\.node))

@@ -929,6 +929,26 @@ extension VolumeBindingTests {
         }
     }
 
+    @Test mutating func `Choices on two nodes do not draw a shared volume away from its other service`() throws {
+        func bind(_ name: String, on node: Int, isChosen: Bool = false) -> VolumeBinding {
+            VolumeBinding(
+                slot: 1, target: "/v\(name)", volume: name, identity: name == "data" ? first : foreign,
+                node: nodes[node], choice: isChosen ? .init(source: "") : nil)
+        }
+        try report(0, [volume(first), volume(foreign, name: "wal")])
+        let owner = [bind("data", on: 0), bind("wal", on: 0)]
+        let export = [bind("a", on: 1, isChosen: true), bind("b", on: 0, isChosen: true), bind("data", on: 0)]
+        for (name, bindings) in [("owner", owner), ("export", export)] {
+            db = try world.service(name) { $0.task.container.mounts = bindings.map { TransferWorld.mount($0.volume) } }
+            db.volumeBindings = bindings
+            try world.apply([.update(.service(db), bySpec: false)])
+        }
+        #expect(world.tables.volumeWait(of: db.standIn(for: 1, at: world.now))?.volume == "a")
+        let shared = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).last)
+        let outcome = try VolumeUse(shared, in: world.tables, now: world.now).choose(nil, id: HandoverID(value: 50))
+        #expect(outcome.node.id == nodes[0] && outcome.openTargets == ["/va"])
+    }
+
     @Test mutating func theLastUpgradeAdoptsAVolumeWithoutTouchingItsTask() throws {
         try world.update(db) { Self.protect(&$0, by: .standby) }
         try start(on: volume(first))

@@ -115,7 +115,8 @@ private struct SlotPass {
             rule.index?.bindings[own.volume]?.contains { $0.service != service.id && $0.binding.node == own.node }
                 == true
         }
-        let anchor = data.bindings.first { $0.choice != nil } ?? shared ?? data.bindings.first
+        let chosen = data.bindings.filter { $0.choice != nil }
+        let anchor = chosen.first { $0.node == shared?.node } ?? chosen.first ?? shared ?? data.bindings.first
         return data.bindings.first { $0.node != anchor?.node }
     }
 
