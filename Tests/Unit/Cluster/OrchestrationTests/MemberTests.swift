@@ -82,6 +82,19 @@ import Testing
         #expect(Set(world.active(db).map(\.id)).isDisjoint(with: old.map(\.id)))
     }
 
+    @Test mutating func `A successor that has started since a backup shares no address after the restore`() throws {
+        let db = try members()
+        let before = addresses(db)
+        try world.update(db) { $0.task.forceUpdate = 1 }
+        try settle(playsAgents: false)
+        let next = try #require(world.active(db).first { $0.awaitsPredecessor })
+        try world.apply(world.tables.reportsOutdated(byRestoreAt: world.now))
+        try world.observe(next, .running)
+        #expect(world.tables.tasks(in: TaskSlot(of: next)).flatMap(\.usedNetworks).count == 1)
+        try settle()
+        #expect(addresses(db) == before && world.active(db).allSatisfy { $0.spec.forceUpdate == 1 })
+    }
+
     @Test mutating func `Slots without tasks keep their addresses until the network has no others`() throws {
         let db = try members()
         let before = addresses(db)

@@ -818,6 +818,21 @@ extension VolumeBindingTests {
         try expect(.runs(0, moved.after(id)))
     }
 
+    @Test(arguments: ["data", "renamed"])
+    mutating func `A restore stops a prepared successor, which may have started since`(name: String) throws {
+        try startRecorded(.database)
+        let old = try newest()
+        try world.update(db) { ($0.task.container.mounts, $0.task.forceUpdate) = (mounts(name), 1) }
+        try settle()
+        let prepared = try #require(world.active(db).first { $0.awaitsPredecessor })
+        try restoreCluster()
+        #expect(world.active(db).map(\.id) == [old.id])
+        try report([0: volume(moved)])
+        if prepared.nodeID != nil { try world.observe(prepared, .shutdown) }
+        try settle()
+        #expect(world.active(db).contains { $0.awaitsPredecessor && $0.id != prepared.id })
+    }
+
     @Test mutating func theFirstTaskAfterARestoreEndsItsMark() throws {
         try startRecorded(.database)
         try restoreCluster()

@@ -13,6 +13,7 @@ extension ClusterTables {
             description?.restoredAt = time
             return .observeNode(node.id, node.status, description)
         }
+        changes += tasks.sorted.compactMap(withdrawnSuccessor).map { .update($0) }
         guard StoredFeature.refusal(of: [.storedVolume], in: self) == nil else { return changes }
         let index = VolumeIndex(self)
         for var service in services.sorted where !service.volumeBindings.isEmpty {
@@ -24,6 +25,18 @@ extension ClusterTables {
             changes.append(.update(.volume(record), bySpec: false))
         }
         return changes
+    }
+
+    /// Stops a task that waits for its predecessor's data or address in a backup, like the tasks that the backup lacks.
+    /// It may have started since, and the loops would let another one run beside it. Nil for all other tasks.
+    private func withdrawnSuccessor(_ task: ClusterTask) -> ClusterTask? {
+        guard task.desiredState < .running, task.status.state < .starting else { return nil }
+        let used = tasks(in: TaskSlot(of: task)).filter { $0.id != task.id && !$0.status.state.isTerminal }
+            .flatMap(\.usedNetworks)
+        var stopped = task.dropped
+        stopped.networks.removeAll { own in used.contains { $0.network == own.network && $0.address == own.address } }
+        let awaitsData = task.awaitsPredecessor && services[task.serviceID]?.volumeBindings.isEmpty == false
+        return awaitsData || stopped.networks != task.networks ? stopped : nil
     }
 
     /// Nothing in the backup may count as later than its restore, whichever clock was wrong.
