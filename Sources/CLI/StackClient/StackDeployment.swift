@@ -220,8 +220,8 @@ package struct StackDeployment {
             let difference = StackObjects.difference(existing, spec)
         else { return }
         engine.output.warning(
-            "network \(spec.name) exists with another \(difference) and is not changed; remove the "
-                + "stack to create it again")
+            "network \(spec.name) exists with another \(difference) and is not changed; to replace it, "
+                + "give it another name in the file")
     }
 
     // MARK: Secrets and configs
