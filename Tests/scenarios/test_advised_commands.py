@@ -66,6 +66,13 @@ class AdvisedCommands(LabCase):
         eventually(lambda: self.follow(self.said("status"), "service update --force"))
         self.works()
 
+    def test_updates_of_settings(self) -> None:
+        """Their messages need a kill for memory, or a service of an earlier release."""
+        self.begin(DATABASE)
+        for option in ("--limit-memory=300M", "--userns=auto", "--container-label-add=swarm.domainname=shop.test"):
+            self.swarmctl("service", "update", option, self.db)
+            self.works()
+
     def test_ways_back(self) -> None:
         self.begin(DATABASE)
         broken = DATABASE | {"command": "postgres --no-such-option", "deploy": {"update_config": {"monitor": "5s"}}}

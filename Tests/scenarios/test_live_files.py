@@ -20,6 +20,7 @@ class LiveFiles(FolderCase):
         for name, text in {"old/f": "1", "site/f": "1", "app.conf": "1", "app.db": "\0"}.items():
             self.write(name, text)
         mounts = ["./data/db:/data", "./data:/all:ro", "./old:/old", "./app.db:/app.db", "./app.conf:/app.conf"]
+        mounts.append(f"{self.folder.parent}:/host")
         self.deploy(stack(db=[*mounts, "./site:/site"]))
         self.inside("echo 1 >/data/f")
         file = stack(db=[*mounts, "./site:/site:ro"])

@@ -35,7 +35,14 @@ extension DataFolders {
         }
         for (index, place, bind, path) in candidates {
             let mount = plan.services[index].spec.task.container.mounts[place]
-            let data = live.sorted().first { zip($0.pathNames, path.pathNames).allSatisfy { $0 == $1 } }
+            // A bind of the whole project or more, such as `/:/host`, does not make all its files data.
+            let names = path.pathNames
+            let projectDepth = names.count - bind.writtenPath.split(separator: "/").count { $0 != "." && $0 != ".." }
+            let leastDepth = mount.readOnly ? projectDepth + 1 : projectDepth
+            let data = live.sorted().first { other in
+                let others = other.pathNames
+                return others.starts(with: names) || others.count >= leastDepth && names.starts(with: others)
+            }
             var text = "\(bind.writtenPath) is shipped, and so becomes read-only: add :rw if the service writes to it"
             if let data, case .bind(_, let propagation, let creates) = mount.source {
                 plan.services[index].relativeBinds.removeAll { $0 == bind }
