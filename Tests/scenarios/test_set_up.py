@@ -15,7 +15,7 @@ QUERY = "wget -qO- http://db:5432/"
 
 
 class SetUpCase(LabCase):
-    managers, workers, at_once = 1, 0, 8
+    managers, workers, at_once = 1, 0, 9
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -55,6 +55,13 @@ class FirstMigrations(SetUpCase):
         self.deploy(EDITION | {"services": services})
         self.assertEqual(self.runs(), 1)
 
+    def test_hook_waits_although_the_temporary_server_is_healthy(self) -> None:
+        script = DATABASE.removeprefix("httpd -p 9100; ")
+        db = self.program(script, image=EXPOSING, healthcheck={"test": "true", "interval": "1s"})
+        web = self.hooked(QUERY, depends_on={"db": {"condition": "service_healthy"}})
+        self.deploy({"services": {"db": db, "web": web}})
+        self.assertEqual(self.runs(), 1)
+
     def test_hook_of_a_detached_deployment_waits_for_a_published_port(self) -> None:
         db = self.program(DATABASE, ports=[f"{self.port}:5432"])
         self.deploy({"services": {"db": db, "web": self.hooked(QUERY, depends_on=["db"])}}, "--detach")
@@ -76,6 +83,11 @@ class FirstMigrations(SetUpCase):
         services = {"db": self.program(IDLE, image=EXPOSING), "api": self.program(IDLE, depends_on=["db"])}
         services["web"] = self.hooked("true", depends_on=["api"])
         self.assertNotIn("listen", self.deploy({"services": services}).output)
+
+    def test_dependency_that_never_listens_fails_no_short_timeout(self) -> None:
+        worker = self.program(IDLE, depends_on=["db"], restart="on-failure")
+        file = EDITION | {"services": {"db": self.program(IDLE, image=EXPOSING), "worker": worker}}
+        self.assertIn("deployed anyway", self.deploy(file, "--timeout=15s").stderr)
 
     def test_stack_stays_for_a_slow_database_that_exposes_nothing(self) -> None:
         db = self.program(f"until [ -e /out/runs ]; do sleep 0.2; done; sleep 12; {SERVER}")
@@ -156,12 +168,16 @@ class RepeatedDeployments(SetUpCase):
 
     def test_database_that_has_shut_down_starts_and_a_completed_service_does_not(self) -> None:
         seed = self.counted("httpd -p 80; sleep 2", depends_on=["db"])
-        file = EDITION | {"services": {"db": self.program(SERVER), "seed": seed}}
+        file = EDITION | {"services": {"db": self.program(SERVER), "cache": self.program(SERVER), "seed": seed}}
         self.deploy(file)
-        self.on("n1", "kill", self.container("db")["PID"])
-        self.becomes(lambda: self.tasks(f"{self.name}_db"), [])
+
+        def servers() -> int:
+            return len(self.tasks(f"{self.name}_db") + self.tasks(f"{self.name}_cache"))
+
+        self.on("n1", "kill", self.container("db")["PID"], self.container("cache")["PID"])
+        self.becomes(servers, 0)
         self.deploy(file)
-        self.assertEqual((len(self.tasks(f"{self.name}_db")), self.runs()), (1, 1))
+        self.assertEqual((servers(), self.runs()), (2, 1))
 
     def beside_poller(self, version: int) -> dict[str, Any]:
         poller = self.counted("sleep 4; false", deploy={"restart_policy": {"delay": "1s"}})

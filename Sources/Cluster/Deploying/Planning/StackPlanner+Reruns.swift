@@ -30,9 +30,11 @@ extension StackPlanner {
         }
         // A server also exits with 0 at a command such as `pg_ctl stop`, which its node does not see.
         let conditions = wanted.flatMap(\.dependencies).filter { $0.service == facts.name }.map(\.condition)
-        let hasClients =
-            !conditions.contains(.completed) && (!conditions.isEmpty || service.spec.task.container.runsDatabaseServer)
-        let wasStopped = tasks.contains { $0.knownCause == .stopped || hasClients && $0.listeningPorts != nil }
+        // Some set-up programs listen too, but they follow the services that they set up.
+        let standsAlone = service.dependencies.isEmpty && facts.restart.condition == .onFailure
+        let mayServe = standsAlone || !conditions.isEmpty || service.spec.task.container.runsDatabaseServer
+        let isServer = mayServe && !conditions.contains(.completed)
+        let wasStopped = tasks.contains { $0.knownCause == .stopped || isServer && $0.listeningPorts != nil }
         return wasStopped ? "it was stopped" : nil
     }
 }

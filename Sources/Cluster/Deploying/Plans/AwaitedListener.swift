@@ -4,6 +4,7 @@ import Primitives
 /// A dependency's task that has started, and has yet to listen at a port that its image or file exposes.
 ///
 /// Nodes count only ports that clients reach, so the temporary server with which a database sets up its data is none.
+/// That server may pass the health check, which therefore counts only with some open port.
 struct AwaitedListener {
     /// `3306 or 33060`
     let ports: String
@@ -19,7 +20,7 @@ struct AwaitedListener {
             var exposed = service.exposedPorts
             if task.knownCause == .portUnopened { exposed.formUnion(ExposedPorts.ports(in: task.cause?.subject)) }
             guard let open = task.listeningPorts, !exposed.isEmpty, exposed.isDisjoint(with: open),
-                task.health != .healthy, task.isReady != true, let start = task.since,
+                open.isEmpty || task.health != .healthy && task.isReady != true, let start = task.since,
                 date - start < WaitLimits.listenTimeout + waited
             else { continue }
             // A worker may share the image of a server. Its former versions have then run without these ports.

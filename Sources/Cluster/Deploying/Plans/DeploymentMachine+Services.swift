@@ -36,11 +36,12 @@ extension DeploymentMachine {
             switch other.map({ state(dependency.condition, $0) }) ?? .failed("it was removed") {
             case .met:
                 // The ports of a sidecar's owner may be the sidecar's own.
-                guard dependency.condition == .started, !isOwner, service.hook != nil || service.spec?.isSetUp == true,
+                guard dependency.condition != .completed, !isOwner,
+                    service.hook != nil || service.spec?.isSetUp == true,
                     let other, let listener = AwaitedListener(of: other, waited: waited, date: seen.date)
                 else { continue }
                 if listener.isOverdue || timeout.map({ waited >= $0 }) == true {
-                    return unmet(dependency, of: service, .timedOut, listener.denial, at: seen.now)
+                    return unmet(dependency.onlyStarted, of: service, .timedOut, listener.denial, at: seen.now)
                 }
                 wait = wait ?? "\(service.name) waits for \(dependency.service) to listen at port \(listener.ports)"
             case .failed(let reason): return unmet(dependency, of: service, .tasksFailed, reason, at: seen.now)
@@ -66,9 +67,7 @@ extension DeploymentMachine {
         return service.dependencies.compactMap { dependency in
             guard service.hook != nil, let index = positions[dependency.service], plan.services[index].action == .create
             else { return nil }
-            var start = dependency
-            start.condition = .started
-            return start
+            return dependency.onlyStarted
         }
     }
 
@@ -184,6 +183,14 @@ extension DeploymentMachine {
         else { return .zero }
         if task.state == .pending { return task.knownCause == .volumeMissing ? WaitLimits.hookDataTimeout : .zero }
         return min(max(.zero, (task.since ?? created) - created), WaitLimits.hookDataTimeout)
+    }
+}
+
+extension PlannedService.Dependency {
+    fileprivate var onlyStarted: Self {
+        var dependency = self
+        dependency.condition = .started
+        return dependency
     }
 }
 
