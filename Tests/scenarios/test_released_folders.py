@@ -42,6 +42,17 @@ class ReleasedFolders(FolderCase):
         self.wait_on_another_node()
         self.up("--new-volumes", db=self.database("n1"))
         self.has_started_anew()
+        self.up(db=self.database("n2"))
+        self.has_rows("n2", 2)
+
+    def test_new_volumes_release_a_stopped_database(self) -> None:
+        self.up(db=self.database("n2"))
+        self.swarmctl("service", "scale", f"{self.name}_db=0")
+        db = self.database("n1")
+        db["deploy"]["replicas"] = 0
+        self.up("--new-volumes", db=db)
+        self.swarmctl("service", "scale", f"{self.name}_db=1")
+        self.has_started_anew()
 
     def test_the_advised_command_releases_once(self) -> None:
         self.wait_on_another_node()

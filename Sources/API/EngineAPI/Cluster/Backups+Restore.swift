@@ -300,7 +300,7 @@ extension BackupRequests {
         guard let first = free.first else {
             throw Failure(.unavailable, "no ready, active node is without a volume \(name): write NODE/\(volume.name)")
         }
-        let folders = tables.storedVolumes { $0.folder != nil && $0.name == name }
+        let folders = tables.storedVolumes { $0.folder?.isReleased == false && $0.name == name }
         let homes = free.filter { node in folders.contains { $0.binding.node == node.id } }
         guard homes.count <= 1 else {
             throw Failure(.invalidArgument, "several nodes have a folder \(name): write NODE/\(name)")

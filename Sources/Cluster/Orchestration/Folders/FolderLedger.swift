@@ -144,7 +144,7 @@ extension StoredVolume {
         guard id != other.id, binding.target == other.binding.target, binding.slot == other.binding.slot,
             binding.slot > 0 || binding.node == other.binding.node
         else { return false }
-        return folder?.tie == .released || folder?.use == .started && (name == other.name || folder?.isHeld == false)
+        return folder?.use == .started && (name == other.name || folder?.isHeld == false)
     }
 }
 

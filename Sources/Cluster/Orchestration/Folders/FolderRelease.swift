@@ -14,6 +14,7 @@ extension BoundFolder {
     }
 
     var tie: Tie { serviceID.value != 0 ? .firm : use == .refused ? .released : .stopped }
+    public var isReleased: Bool { tie == .released }
 
     mutating func stop() { serviceID = ServiceID(value: 0) }
     mutating func release() { (serviceID, use, isHeld) = (ServiceID(value: 0), .refused, false) }
@@ -37,6 +38,20 @@ extension ClusterTables {
         guard let stack else { return nil }
         let latest = deployments(ofStack: stack).last { $0.isExecuting || $0.phase == .watching }
         return latest.flatMap { plan(of: $0) }
+    }
+
+    /// Carries out `--new-volumes` for a service whose next task may be placed only after the deployment has ended.
+    func releaseUnreachableFolders(of service: Service) -> [Change] {
+        let held = storedVolumes { $0.service == service.spec.name && $0.folder?.isHeld == true }
+        return held.compactMap { record in
+            let node = record.binding.node
+            guard isRuledOut(node, by: service.spec.task.placement), awaitedFolder(around: record.name) == nil,
+                !tasks(of: service.id).contains(where: { $0.nodeID == node && $0.isActive })
+            else { return nil }
+            var next = record
+            next.folder?.release()
+            return storing(next)
+        }
     }
 
     /// Carries out `volume release`: the tasks that wait for folders on that node go on without them.

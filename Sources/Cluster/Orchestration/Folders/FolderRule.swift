@@ -62,7 +62,11 @@ struct FolderRule {
         let node = record.binding.node
         let choice = same.first { $0.folder?.tie == .released && $0.binding.node == node && isOfSlot($0) }
         if record.folder?.tie == .released { return true }
-        if let choice, record.meta.version <= choice.meta.version { return true }
+        if let choice, choice.binding != record.binding || record.service != spec.name,
+            record.meta.version <= choice.meta.version
+        {
+            return true
+        }
         guard tables.isRuledOut(node, by: task.spec.placement), !awaitsBackup(of: record) else { return false }
         guard isLive(record) else { return true }
         guard let plan = tables.runningPlan(ofStack: spec.stack), plan.startsEmpty else { return false }
@@ -266,6 +270,8 @@ struct FolderRule {
             let folder = last.folder, last.binding.node != node, folder.movedAt != .zero || !isInUse(on: node),
             own.localID != folder.localID, own.localID != state(of: last).localID
         else { return nil }
+        // A rollback leads from a new start back to the released files, which are no copy.
+        if hasLeft(node), !fits(last), folder.movedAt == .zero { return nil }
         // Any other folder may differ between nodes on purpose, unless its task has had to wait for it.
         let isData = folder.isCreated || task.spec.container.hasDatabaseFiles(at: need.target)
         return isData || task.status.cause == .folderUnavailable ? last : nil
