@@ -4,7 +4,6 @@ import ClusterModel
 ///
 /// They follow from the services as read, since routes and ports have many spellings.
 struct WebDefaults {
-    static let rebalancePause = "2m"
     /// The settings that were filled in, by their keys from the top of a file.
     var filled: [(path: [String], value: String)] = []
     /// The keys of the services that get none: see ``Edition/defaultsKey``.
@@ -153,8 +152,8 @@ struct WebDefaults {
         guard case .replicated(2...) = spec.mode, spec.update.parallelism == 1, written.written("x-rebalance") == nil,
             spec.labels[Rebalance.label] == nil, spec.labels[SlotHomes.label] == nil
         else { return }
-        spec.labels[Rebalance.label] = Self.rebalancePause
-        filled.append((["services", written.key, "x-rebalance"], Self.rebalancePause))
+        spec.labels[Rebalance.label] = ServiceSpec.defaultRebalance
+        filled.append((["services", written.key, "x-rebalance"], ServiceSpec.defaultRebalance))
     }
 
     private mutating func awaitAnswer(of service: inout ServicePlan, at route: HTTPRoute) {

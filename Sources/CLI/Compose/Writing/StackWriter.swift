@@ -32,7 +32,7 @@ public struct StackWriter {
         guard let edition = procedures.compactMap({ Edition(rawValue: $0.edition) }).first else { return plain }
         // As a stated label, it would untie the service from a volume that an edit adds.
         var specs = services
-        for (key, spec) in services where spec.labels[Rebalance.label] == WebDefaults.rebalancePause {
+        for (key, spec) in services where spec.hasDefaultRebalance {
             specs[key]?.labels[Rebalance.label] = nil
         }
         // The edition must not fill in a setting that a service has declined, or lacks since a change by hand.

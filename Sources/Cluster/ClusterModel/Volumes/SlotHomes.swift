@@ -30,12 +30,15 @@ extension ServiceSpec {
         guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService else { return .none }
         if labels[Rebalance.label] != nil {
             // An edition sets the label too, but never for the writer of a named volume. Others keep their data.
-            let stores = task.container.mounts.filter { $0.folderName != nil || $0.boundPath != nil && !$0.readOnly }
-            if stores.contains(where: { $0.folderName != nil && !$0.readOnly }) { return .none }
-            if !stores.isEmpty { return .preferred }
+            if task.container.mounts.contains(where: { $0.folderName != nil && !$0.readOnly }) { return .none }
+            if !hasDefaultRebalance { return .preferred }
         }
         return replicas > 1 ? .preferred : .firm
     }
+
+    /// The value of ``Rebalance/label`` that an edition fills in. It loosens no tie, since the user has not asked for it.
+    public static let defaultRebalance = "2m"
+    public var hasDefaultRebalance: Bool { labels[Rebalance.label] == Self.defaultRebalance }
 
     /// Whether each of several replicas has a local volume of its own, and no label says how long to wait for it.
     public var hasReplicaVolumes: Bool {

@@ -57,8 +57,10 @@ public struct RebalanceLoop: HandoverLoop {
         if due > now { return due }
         looks[service.id] = now
         let isIdle = !service.isRollingOut && !service.isUpdatePaused && !tables.wouldFailAgain(service, now: now)
+        let hasData =
+            tables.handsOnVolumes(service) || service.spec.hasDefaultRebalance && service.spec.volumeTie != .none
         // Check periodically: other services' tasks may free up room without waking this service.
-        guard isIdle, tables.volumeTie(of: service) == .none,
+        guard isIdle, !hasData,
             StoredFeature.refusal(of: [.rebalance], in: tables) == nil,
             !RebalancePlan(of: service, tables, limit: 1, now: now).moves.isEmpty
         else { return now + pause }
