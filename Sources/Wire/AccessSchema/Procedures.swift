@@ -43,10 +43,14 @@ public struct ProcedureView: Codable, Hashable, Sendable {
         }
     }
 
-    /// - Throws: ``Failure`` `invalidArgument` for an unknown condition.
+    /// - Throws: ``Failure`` `invalidArgument` for an unknown condition, or an edition that is no year.
     public func procedure() throws(Failure) -> ServiceProcedure {
         var procedure = ServiceProcedure(service: Service)
-        (procedure.edition, procedure.appliesUserNamespace) = (Edition ?? "", AppliesUserns == true)
+        if let year = Edition {
+            guard let number = UInt16(year) else { throw Failure(.invalidArgument, "Edition: not a year") }
+            procedure.edition = String(number)
+        }
+        procedure.appliesUserNamespace = AppliesUserns == true
         if let view = PreDeploy {
             var hook = ServiceProcedure.Hook()
             (hook.command, hook.entrypoint, hook.image) = (view.Command ?? [], view.Entrypoint ?? [], view.Image ?? "")

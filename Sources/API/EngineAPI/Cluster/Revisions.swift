@@ -105,7 +105,8 @@ extension EngineAPI {
         try checkHooks(of: procedures, replacing: history.entries.last, ofStack: name, in: tables)
         let isRead = StoredFeature.refusal(of: [.fileReading], in: tables) == nil
         history.keep(isRead ? procedures : procedures.map(\.withoutFileReading))
-        let bytes = (history.entries.last?.procedures ?? []).reduce(0) { $0 + $1.estimatedBytes }
+        let stated = (history.entries.last?.procedures ?? []).map(\.withoutFileReading).filter { !$0.isEmpty }
+        let bytes = stated.reduce(0) { $0 + $1.estimatedBytes }
         guard bytes <= DeploymentLimits.procedureBytes else {
             throw Failure(
                 .invalidArgument,
