@@ -15,6 +15,7 @@ PAIR = {"deploy": QUICK | {"replicas": 2}}
 KEEPER = "keeper:1"
 START_PAGE = r"""#!/bin/sh
 [ -e /data/closed ] && STATUS='503 Closed'
+[ -e /data/broken ] && STATUS='500 Broken'
 printf 'Status: %s\r\n\r\n' "$$STATUS"
 """
 SERVER = "mkdir -p /s/cgi-bin; cd /s; cp /page cgi-bin/index.cgi; chmod +x cgi-bin/*; touch admin; exec httpd -f"
@@ -113,6 +114,14 @@ class EditionDefaults(EditionCase):
         self.end_outage(self.site("202 New"))
         self.returns(former)
 
+    def test_restart_into_an_error_serves_but_is_no_success(self) -> None:
+        self.deploy(self.site())
+        self.swarmctl("exec", f"{self.web}.1", "touch", "/data/broken")
+        self.swarmctl("service", "update", "--force", "--detach", self.web)
+        self.becomes(lambda: "500 Broken" in self.swarmctl("service", "ps", "--no-trunc", self.web).text, True)
+        self.becomes(lambda: self.status("/admin"), 200)
+        self.assertEqual(self.bed.get(f"/services/{self.web}")["UpdateStatus"]["State"], "updating")
+
     def test_outage_is_said_before_and_ends_by_the_advised_command(self) -> None:
         self.assertRegex(self.deploy(self.site(), "--strict").stderr, f"{HINT}.*order to start-first")
         self.swarmctl("exec", f"{self.web}.1", "touch", "/data/upload")
@@ -143,6 +152,13 @@ class EditionDefaults(EditionCase):
         self.assertNotIn("x-swarm-edition", self.swarmctl("stack", "export", self.name).stdout)
 
     @slow
+    def test_downgrade_of_a_database_is_not_advised(self) -> None:
+        volumes = ["data:/var/lib/mysql"]
+        self.deploy(self.site(volumes=volumes))
+        _, said = self.release_in_vain(self.site("503 Busy", image=KEEPER, volumes=volumes), f"{self.web} is down")
+        self.assertNotIn("service rollback", said)
+
+    @slow
     def test_outage_without_a_mistake_is_said(self) -> None:
         self.deploy(self.site())
         self.end_outage(self.site("202 New", command="sleep 999"))
@@ -166,9 +182,9 @@ class EditionOnTwoNodes(EditionCase):
         services = {"web": IDLE | PAIR | {"image": KEEPER, "command": "sh -c 'touch /data/row; sleep 999'"}}
         services["reader"] = IDLE | PAIR | {"volumes": ["data:/data:ro"]}
         # Its turn comes after that of the others.
-        services["free"] = IDLE | PAIR | {"x-rebalance": "130s"}
+        services["free"] = IDLE | PAIR | {"x-rebalance": "130s", "volumes": ["other:/data:ro"]}
         self.swarmctl("node", "update", "--availability=pause", "n2")
-        self.deploy(EDITION | {"services": services, "volumes": {"data": {}}})
+        self.deploy(EDITION | {"services": services, "volumes": {"data": {}, "other": {}}})
         self.swarmctl("node", "update", "--availability=active", "n2")
         self.becomes(lambda: nodes("free"), 2, seconds=300)
         self.assertEqual((nodes("web"), nodes("reader")), (1, 1))
@@ -217,6 +233,7 @@ class EditionThroughAnUpgrade(EditionCase):
             self.bed.wait_for_nodes()
         self.assertIn("Unchanged", self.execute(*deploy).stdout)
         self.assertEqual(self.ids(), former)
+        self.assertEqual(len(self.bed.get(f"/stacks/{self.name}/revisions")), 1)
         self.assertIn("x-swarm-edition", self.execute(*client, "stack", "export", self.name).stdout)
         self.swarmctl("service", "update", "--force", self.web)
         self.assertEqual([self.swarmctl("exec", f"{self.web}.{slot}", "ls", "/data").text for slot in "12"], ["1", "2"])

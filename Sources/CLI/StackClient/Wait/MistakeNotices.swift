@@ -12,6 +12,19 @@ package struct MistakeNotices {
 
     package init() {}
 
+    /// Whether a service's tasks run a known database, from more than one image.
+    private static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
+        let specs = tasks.compactMap { $0.Spec.ContainerSpec }
+        guard Set(specs.compactMap { $0.Image }).count > 1 else { return false }
+        return specs.contains { spec in
+            var container = ContainerSpec(image: spec.Image ?? "")
+            (container.command, container.arguments) = (spec.Command ?? [], spec.Args ?? [])
+            container.environment = spec.Env ?? []
+            let targets: [String] = (spec.Mounts ?? []).compactMap { $0.Target }
+            return container.runsDatabaseServer || targets.contains { container.hasDatabaseFiles(at: $0) }
+        }
+    }
+
     /// - Parameter services: those that have not converged.
     package mutating func show(
         _ services: [ServiceFacts], tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient
@@ -25,9 +38,11 @@ package struct MistakeNotices {
         }
         for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {
             // A rollback of the whole stack would also take back a database that the deployment has upgraded.
-            text.append(
-                "\(service.name) is down: no task is serving. Unless the new version is converting its data, go back "
-                    + "now with `swarmctl service rollback \(service.name)`")
+            let remedy =
+                Self.upgradesDatabase(tasks.filter { $0.ServiceID == service.id })
+                ? "Its new image may be converting the data, which the former one could then not read."
+                : "Unless the new version is converting its data, go back now with `swarmctl service rollback \(service.name)`"
+            text.append("\(service.name) is down: no task is serving. \(remedy)")
         }
         if !text.isEmpty { printer.end() }
         for line in text {

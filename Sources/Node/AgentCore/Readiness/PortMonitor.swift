@@ -103,9 +103,12 @@ struct PortMonitor: Sendable {
             let age = (now - startedAt) + waited
             verdict = rule.verdict(
                 open: open, age: age, openFor: (now - (firstEntryPortAt ?? now)) + waited, otherServes: otherServes)
-            if verdict == .serves, let port = unansweredPort, otherServes || !record.task.isReturn(at: port) {
+            if verdict == .serves, let port = unansweredPort {
+                let isReturn = !otherServes && record.task.isReturn(at: port)
                 let hasPredecessor = record.task.predecessorPorts != nil
-                verdict = ServingRule.Verdict(takesClients: false, awaited: [port], failsUpdate: hasPredecessor)
+                verdict = ServingRule.Verdict(takesClients: isReturn, awaited: [port], failsUpdate: hasPredecessor)
+                // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
+                if isReturn, firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
             }
             if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }
             if status.isServing {
@@ -182,8 +185,7 @@ struct PortMonitor: Sendable {
 }
 
 extension ClusterTask {
-    /// Whether its version has served at this port before. A bad first answer is then the site's own page, such as one
-    /// for maintenance, and other paths may work.
+    /// Whether its version has served at this port before, so that other paths may work despite a bad first answer.
     fileprivate func isReturn(at port: UInt16) -> Bool {
         predecessorPorts.map { $0.taskVersion >= serviceVersion && $0.ports.contains(port) } ?? false
     }
