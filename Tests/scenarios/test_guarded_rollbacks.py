@@ -36,6 +36,17 @@ class RollbackCase(DeploymentCase):
         self.deploy(self.file(1, script, **more))
         return self.failure(self.file(2, script, **more), *words)
 
+    def interrupted_upgrade(self, script: str, error: str, **more: object) -> str:
+        """The message of a deployment whose hook fails once the store's new task reports this error."""
+        self.deploy(self.file(1, script, **more))
+        file = self.file(2, script, **more)
+        hook = ["sh", "-c", "until [ -e /test/go ]; do sleep 0.2; done; false"]
+        web = service(2, volumes=[f"{self.folder}:/test:ro"]) | {"x-pre-deploy": hook}
+        client = self.begin(file.pop("services") | {"web": web}, **file)
+        self.becomes(lambda: error in self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_store").stdout, True)
+        self.end_hook()
+        return "".join(text or "" for text in client.communicate(timeout=120))
+
     def ending(self) -> str:
         return self.swarmctl("stack", "wait", self.name, must_succeed=False).stderr
 
@@ -44,7 +55,7 @@ class RollbackCase(DeploymentCase):
 
 
 class GuardedRollbacks(RollbackCase):
-    at_once, budget_seconds = 9, 240
+    at_once, budget_seconds = 10, 240
 
     def test_store_goes_forward_if_its_former_version_fails(self) -> None:
         self.assertRegex(self.upgrade(STRICT), r"Undone: \S+_web\.\n\S+_store is at its new version again")
@@ -63,9 +74,35 @@ class GuardedRollbacks(RollbackCase):
         self.assertIn("_store returns to another image", self.swarmctl("stack", "rollback", self.name).stderr)
         self.assertEqual(self.page("/format"), "1")
 
-    def test_conversion_outlasts_the_timeout(self) -> None:
+    @slow
+    def test_database_keeps_its_image_although_its_check_fails(self) -> None:
+        check = {"test": "[ $$V = 1 ]", "interval": "2s", "start_period": "3s"}
+        output = self.upgrade(TOLERANT, volumes=["data:/data", "data:/var/lib/mysql"], healthcheck=check)
+        self.assertIn("_store keeps its new version", output)
+        tasks = self.bed.get("/tasks", filters={"service": [f"{self.name}_store"]})
+        self.assertEqual(sum(task["Spec"]["ContainerSpec"]["Env"] == ["V=1"] for task in tasks), 1)
+
+    @slow
+    def test_database_on_a_new_volume_returns_to_the_former_one(self) -> None:
+        def file(version: int) -> dict:
+            mounts = ["data:/data", f"v{version}:/var/lib/mysql"]
+            return self.file(version, TOLERANT, volumes=mounts) | {"volumes": {"data": {}, f"v{version}": {}}}
+
+        self.deploy(file(1))
+        self.assertIn("it is at revision 1 again", self.failure(file(2), "--new-volumes"))
+
+    def test_mended_first_deployment_may_rename_its_store_and_change_a_config(self) -> None:
+        file = self.file(2, TOLERANT) | {"configs": {"c": {"name": f"{self.name}_c", "content": "typo"}}}
+        file["services"]["web"]["configs"] = ["c"]
+        self.assertIn("_store runs on", self.failure(file))
+        file["configs"]["c"]["content"] = "mended"
+        file["services"] = {"renamed": file["services"]["store"], "web": service(3, configs=["c"])}
+        self.deploy(file)
+        self.assertEqual(self.versions(), {"renamed": "2", "web": "3"})
+
+    def test_conversion_outlasts_the_command(self) -> None:
         self.write("hold", "")
-        self.assertIn("_store runs on", self.upgrade(TOLERANT, "--timeout=10s"))
+        self.assertIn("_store runs on", self.interrupted_upgrade(TOLERANT, "listens"))
         self.assertEqual(self.versions(), {"store": "2", "web": "1"})
         (self.folder / "hold").unlink()
         self.assertIn("was rolled back to revision 1", self.ending())
@@ -80,10 +117,7 @@ class GuardedRollbacks(RollbackCase):
         self.write("cgi-bin/index.cgi", f'#!/bin/sh\nprintf "Status: $((V == 1 ? 200 : {status})) X\\r\\n\\r\\n"\n')
         (self.folder / "cgi-bin/index.cgi").chmod(0o755)
         more = {"x-http": {"host": f"p{self.port}.test", "port": 80}} | more
-        old, new = (self.file(version, "exec httpd -f -h /test", **more) for version in (1, 2))
-        new["services"]["web"] = old["services"]["web"]
-        self.deploy(old)
-        return self.failure(new, "--timeout=25s")
+        return self.interrupted_upgrade("exec httpd -f -h /test", f"{status} X", **more)
 
     def test_answer_503_may_be_a_migration(self) -> None:
         self.assertIn("_store runs on", self.answer(503))
@@ -114,7 +148,7 @@ class GuardedRollbacks(RollbackCase):
         self.assertEqual((self.task_ids(), [each["Phase"] for each in self.records()]), (tasks, ["succeeded", "failed"]))
 
     def test_first_start_is_removed_after_its_start_period(self) -> None:
-        self.assertIn("_store runs on", self.failure(self.file(2, TOLERANT, **{"x-readiness": {"start_period": "40s"}})))
+        self.assertIn("_store runs on", self.failure(self.file(2, TOLERANT, **{"x-readiness": {"start_period": "60s"}})))
         self.becomes(self.outcome, ("failed", "tasks-failed", True))
         self.assertEqual(self.versions(), {})
         self.assertNotIn(self.name, self.swarmctl("network", "ls").stdout)
@@ -132,7 +166,7 @@ class GuardedRollbacksOfLeaders(RollbackCase):
 
     def test_new_leaders_wait_for_the_conversion_and_go_forward(self) -> None:
         self.write("hold", "")
-        self.assertIn("_store runs on", self.upgrade(STRICT, "--timeout=10s", *ROLLBACK))
+        self.assertIn("_store runs on", self.upgrade(STRICT, "--timeout=20s", *ROLLBACK))
         self.replace_leader()
         (self.folder / "hold").unlink()
         self.becomes(self.versions, {"store": "1", "web": "1"})

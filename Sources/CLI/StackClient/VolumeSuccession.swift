@@ -138,7 +138,7 @@ struct VolumeSuccession {
 extension Docker.TaskSpec {
     /// The named volumes that are mounted writable, except for those whose placeholders differ between services. A
     /// writable bind counts as a volume named by its source, unless it is of the system, which many services share.
-    fileprivate var writableVolumes: Set<String> {
+    var writableVolumes: Set<String> {
         var volumes: Set<String> = []
         for mount in ContainerSpec?.Mounts ?? [] where mount.ReadOnly != true {
             if let name = mount.storeName, WrittenStore.mayHoldData(name) { volumes.insert(name) }

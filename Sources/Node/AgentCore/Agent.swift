@@ -660,12 +660,12 @@ extension Agent {
     ///
     /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
     public mutating func onReadinessAnswer(
-        _ id: TaskID, _ answer: String?, now: Instant, wallClock: Timestamp
+        _ id: TaskID, _ answer: String?, httpStatus: UInt16? = nil, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .running, readiness[id] != nil || ports[id]?.firstAnswer != nil
         else { return [] }
-        ports[id]?.firstAnswer?.onAnswer(answer, now: now)
-        readiness[id]?.onAnswer(answer, now: now)
+        ports[id]?.firstAnswer?.onAnswer(answer, httpStatus: httpStatus, now: now)
+        readiness[id]?.onAnswer(answer, httpStatus: httpStatus, now: now)
         return rejudge(record.status, of: id, now: now, wallClock: wallClock)
     }
 

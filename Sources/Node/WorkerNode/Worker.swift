@@ -450,7 +450,9 @@ public actor Worker {
         case .ask(let id, let readiness):
             run { [runtime] in
                 let answer = await runtime.fault(of: id, readiness)
-                await self.act { $0.onReadinessAnswer(id, answer, now: $1, wallClock: $2) }
+                await self.act {
+                    $0.onReadinessAnswer(id, answer.reason, httpStatus: answer.httpStatus, now: $1, wallClock: $2)
+                }
             }
         case .scanPorts(let id, let delay):
             run { [weak self] in

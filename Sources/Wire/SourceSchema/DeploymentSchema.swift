@@ -198,6 +198,8 @@ public struct DeploymentView: Codable, Hashable, Sendable {
     public var Restoring: [String]?
     /// What the rollback has undone, what it has left, and why; nil if it has left nothing.
     public var PartialRollback: String?
+    /// The stack's services that a failed deployment has created, and that only wait for their removal; nil if none.
+    public var Withdrawn: [String]?
     /// The ID of the failed deployment that this one retries.
     public var RetryOf: String?
     public var Steps: [DeploymentStepView]

@@ -133,6 +133,7 @@ extension EngineAPI {
         if deployment.turn == .queued { view.Ahead = queue.ahead(of: deployment).map(DeploymentView.Holder.init) }
         view.PartialRollback = deployment.partialRollback(in: tables)
         if !deployment.isFinished, let text = view.PartialRollback { view.Message?.append("\n" + text) }
+        if case let names = queue.all.flatMap(\.withdrawnServices), !names.isEmpty { view.Withdrawn = names }
         view.Overtaken = queue.overtaken(deployment)
         view.CanRetry = queue.obstacle(toRetrying: deployment) == nil
         if case let names = queue.restoring(after: deployment, now: cluster.now()), !names.isEmpty {

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import DockerSchema
 import SourceSchema
 import SwarmClient
 
@@ -36,5 +37,30 @@ extension StackDeployment {
             }
         }
         return view
+    }
+
+    /// Removes the services that a failed deployment has left, if the files give their ports or hosts to others, or
+    /// have renamed them.
+    func removeWithdrawnRivals() async throws {
+        let withdrawn = recorder.view?.Withdrawn ?? []
+        for name in withdrawn where servicePlan(name) == nil {
+            let old: Docker.Service = try await engine.get(["services", name])
+            let ports: [UInt16] = (old.Spec.EndpointSpec?.Ports ?? []).compactMap(\.PublishedPort).filter { $0 != 0 }
+            let hosts = Set(((try? HTTPRoute.all(in: old.Spec.Labels ?? [:])) ?? []).flatMap(\.hosts))
+            let volumes: Set<String> = old.Spec.TaskTemplate?.writableVolumes ?? []
+            let isReplaced = plan.services.map(\.spec).contains { spec in
+                if spec.ports.contains(where: { ports.contains($0.publishedPort) }) { return true }
+                let routes: [HTTPRoute] = (try? HTTPRoute.all(in: spec.labels)) ?? []
+                if !hosts.isDisjoint(with: routes.flatMap(\.hosts)) { return true }
+                return !withdrawn.contains(spec.name)
+                    && !volumes.isDisjoint(with: spec.task.writtenStores.map(\.source))
+            }
+            guard isReplaced else { continue }
+            // This deployment's own rollback must not bring it back.
+            _ = try await EngineClient.$record.withValue(nil) {
+                try await engine.send("DELETE", ["services", old.ID], [("history", "keep")])
+            }
+            say("Removing service \(name), which a failed deployment has left")
+        }
     }
 }

@@ -72,6 +72,7 @@ extension StackDeployment {
         if let number = recorder.view?.ReturnTo, memory == .revision(number) { isContinuation = false }
         scope.undoesOnlyOwn = undoes && recorder.view != nil && !isContinuation
         adoptRecord()
+        try await removeWithdrawnRivals()
     }
 
     /// A deployment that takes over one that was left half done also judges and undoes that one's changes.

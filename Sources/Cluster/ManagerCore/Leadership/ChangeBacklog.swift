@@ -1,5 +1,6 @@
 import ClusterModel
 public import ClusterState
+import Orchestration
 
 /// Applied changes that the leader's control loops have not processed yet.
 public struct ChangeBacklog: Sendable {
@@ -10,7 +11,14 @@ public struct ChangeBacklog: Sendable {
 
     /// The changes that a leader has to process.
     public static func relevant(_ changes: [StateChange]) -> [StateChange] {
-        changes.filter { !$0.isUnused || maintenance(in: $0.before) != maintenance(in: $0.after) }
+        changes.filter {
+            !$0.isUnused || maintenance(in: $0.before) != maintenance(in: $0.after)
+                || withdrawn(in: $0.before) != withdrawn(in: $0.after)
+        }
+    }
+
+    private static func withdrawn(in object: ClusterObject?) -> [String] {
+        if case .deployment(let deployment)? = object { deployment.withdrawnServices } else { [] }
     }
 
     /// The only part of a stack's record that nodes get.

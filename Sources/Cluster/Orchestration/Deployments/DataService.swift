@@ -18,7 +18,7 @@ struct DataService {
         tasks = tables.tasks(of: service.id).filter { tables.isUpToDate($0, of: service) }
     }
 
-    var isDatabase: Bool {
+    private var isDatabase: Bool {
         let container = service.spec.task.container
         return container.runsDatabaseServer
             || service.spec.task.writtenStores.contains { container.hasDatabaseFiles(at: $0.mount.target) }
@@ -26,8 +26,18 @@ struct DataService {
 
     var hasRun: Bool { service.update?.state == .completed || live.contains(where: \.status.isFullyServing) }
 
-    var hasListened: Bool {
-        live.contains(where: \.listens)
+    /// Whether a database has run with another image on the files of the former version.
+    func hasUpgradedDatabase(of former: ServiceSpec) -> Bool {
+        let task = service.spec.task
+        guard isDatabase, hasListened, former.task.container.image != task.container.image else { return false }
+        let usual = task.writtenStores.filter { task.container.hasDatabaseFiles(at: $0.mount.target) }
+        let stores = usual.isEmpty ? task.writtenStores : usual
+        return stores.isEmpty || stores.contains { former.task.writtenStores.contains(where: $0.overlaps) }
+    }
+
+    /// A new image may lack the program of the health check, while its server works.
+    private var hasListened: Bool {
+        (live + tasks.filter { $0.status.cause == .unhealthy }).contains(where: \.hasPorts)
             || service.provenPorts.map { $0.taskVersion == service.taskVersion && !$0.ports.isEmpty } == true
     }
 
@@ -54,8 +64,7 @@ struct DataService {
 
     /// The health checks of databases already pass while they set up their data, and listen only locally.
     private func isUp(_ task: ClusterTask) -> Bool {
-        let isChecked = task.status.container.map { $0.health == .healthy || $0.isReady == true } ?? false
-        return task.listens || task.status.isFullyServing && isChecked && !isDatabase
+        task.status.isFullyServing && (task.hasPorts || task.isChecked && !isDatabase)
     }
 
     /// Whether a task may be setting up or converting the data.
@@ -66,8 +75,11 @@ struct DataService {
     func isStarting(after verdict: Timestamp, takesWholePeriod: Bool) -> Bool {
         attempts(before: verdict).contains { task in
             guard isWithin(service.spec.dataStartPeriod, of: task.startTime) else { return false }
-            return takesWholePeriod || !isUp(task)
-                || isDatabase && isWithin(service.spec.update.monitor, of: task.meta.updatedAt)
+            if takesWholePeriod || !isUp(task) { return true }
+            if task.isChecked, !isDatabase { return false }
+            // An open port proves less than an answer.
+            return isWithin(service.spec.update.monitor, of: task.meta.updatedAt)
+                || !isDatabase && service.spec.startPeriodWithoutProbe != nil
         }
     }
 
@@ -105,7 +117,13 @@ struct DataService {
 }
 
 extension ClusterTask {
-    fileprivate var listens: Bool { status.isFullyServing && status.container?.listeningPorts.isEmpty == false }
+    fileprivate var hasPorts: Bool { status.container?.listeningPorts.isEmpty == false }
+
+    /// Whether a serving task has answered a check.
+    fileprivate var isChecked: Bool {
+        status.container?.health == .healthy || status.container?.isReady == true
+            || !spec.httpPorts.isEmpty && spec.container.labels[FirstAnswer.label] != nil
+    }
 
     fileprivate var answersWrongly: Bool {
         status.statedCause?.listenerFault == .badAnswer || status.cause == .wrongAnswer
@@ -113,6 +131,18 @@ extension ClusterTask {
 
     /// The node's time, within the bounds that the leader's clock gives.
     fileprivate var startTime: Timestamp { max(meta.createdAt, min(status.stateSince, meta.updatedAt)) }
+}
+
+extension ClusterTables {
+    /// Whether the rollback of the service's deployment leaves it at its new image. Its paused update must do so too.
+    func keepsUpgradedDatabase(_ service: Service) -> Bool {
+        guard let former = service.previousSpec, let stack = service.spec.stack,
+            DataService(service, in: self, now: service.meta.updatedAt)?.hasUpgradedDatabase(of: former) == true
+        else { return false }
+        return deployments(ofStack: stack).filter(\.rollsBack).flatMap(\.changes).contains {
+            $0.name == service.spec.name && $0.holds(for: service.spec)
+        }
+    }
 }
 
 extension ServiceSpec {

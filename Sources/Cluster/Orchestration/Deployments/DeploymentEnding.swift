@@ -217,8 +217,9 @@ struct DeploymentEnding {
         }
         let (services, history) = try DeploymentUndo.changes(
             undoing: undo.undone, in: tables, now: now, random: &random)
-        let forgets = services.isEmpty && !undo.isOpen
-        return try write(services, history: forgets ? history : [], undo.record, random: &random)
+        let forgets = services.isEmpty && !(undo.isOpen && deployment.isRolledBack)
+        return try write(
+            services.map(undo.demandingProof), history: forgets ? history : [], undo.record, random: &random)
     }
 
     /// Other deployments may write during this wait.
@@ -226,7 +227,12 @@ struct DeploymentEnding {
         let undo = try GuardedUndo(deployment, in: tables, now: now)
         var next = undo.record
         if undo.isOpen { (next.isRolledBack, next.turn, next.client) = (true, .released, .detached) }
-        if next != deployment { return .write([.update(next)]) }
+        if next != deployment {
+            // The mended files may define them differently. A version on trial may still need its successor's.
+            let objects = next.onlyAwaitsStarts ? tables.plan(of: deployment)?.createdObjects ?? [] : []
+            let cleanup = PlanCleanup(deployment: deployment, tables: tables, now: now)
+            return .write(cleanup.transaction(ending: next, with: [], removing: objects, random: &random))
+        }
         if undo.isOpen { return .write([]) }
         guard deployment.changes.contains(where: { deployment.fate(of: $0.name) != nil }),
             queue.newer(than: deployment).isEmpty

@@ -311,6 +311,8 @@ extension StoredDeployment {
     fileprivate func supersedes(_ former: StoredDeployment) -> Bool {
         // Only the former deployment can take a service on trial forward again.
         if former.isFinished || !former.names(.onTrial).isEmpty { return false }
+        // It also removes the withdrawn services that the new one lacks.
+        if !services.isSuperset(of: former.withdrawnServices) { return false }
         if isOfCommit, former.isOfCommit { return true }
         guard former.client != .attached, former.phase != .watching else { return false }
         guard former.isExecuting else { return !services.isDisjoint(with: former.services) }

@@ -62,6 +62,15 @@ struct GuardedUndo {
             }
     }
 
+    /// A former version on trial has to give its first answer again, although it has served before.
+    func demandingProof(_ change: Change) -> Change {
+        guard case .update(.service(var service), true) = change, record.fate(of: service.spec.name) == .onTrial else {
+            return change
+        }
+        service.provenPorts = tables.services[service.id]?.provenPorts
+        return .update(.service(service), bySpec: true)
+    }
+
     /// Whether a client's plain rollback could do harm.
     ///
     /// - Parameter countsSettings: whether a service that keeps its image counts too.
@@ -100,7 +109,7 @@ struct GuardedUndo {
                 return set(.waiting, change.name)
             }
             if let former = target(change.name), former.mode.kind == service.spec.mode.kind, !former.mode.isJob {
-                if hasNewImage(service), data.isDatabase, data.hasListened, !isMutant("DATABASE_DOWNGRADED") {
+                if data.hasUpgradedDatabase(of: former), !isMutant("DATABASE_DOWNGRADED") {
                     return keep(service, former)
                 }
                 if data.hasRun, !former.isSameVersion(as: service.spec) { set(.onTrial, change.name) }

@@ -61,6 +61,9 @@ extension StoredDeployment {
         lines += names(.forwarded).map {
             "\($0) is at its new version again: the former one failed, perhaps because the data is already converted."
         }
+        if !lines.isEmpty {
+            lines.append("Keep the new version of \(keptServices.joined(separator: ", ")) in your files.")
+        }
         lines += waiting.map { name in
             guard let spec = tables.service(named: name)?.spec else {
                 return "\(name) returns once the service that has taken its place is removed."

@@ -15,6 +15,7 @@ struct FormerVersion {
     init?(of service: Service, _ tables: ClusterTables) {
         guard service.isUpdatePaused || service.isTestingCanary, !(service.isRollingBack && service.previousSpec == nil)
         else { return nil }
+        if service.update?.state == .paused, tables.keepsUpgradedDatabase(service) { return nil }
         self.service = service
         self.tables = tables
         serving = tables.activeTasks(of: service.id).filter { task in

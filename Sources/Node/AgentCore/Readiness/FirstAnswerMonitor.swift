@@ -33,9 +33,9 @@ struct FirstAnswerMonitor: Sendable {
         return monitor.readiness
     }
 
-    mutating func onAnswer(_ answer: String?, now: Instant) {
+    mutating func onAnswer(_ answer: String?, httpStatus: UInt16?, now: Instant) {
         hasTimedOut = now - askedAt >= AgentLimits.firstAnswerTimeout
         // A slow attempt would lengthen the pause, although it has cost the program nothing.
-        monitor.onAnswer(answer, now: hasTimedOut ? askedAt : now)
+        monitor.onAnswer(answer, httpStatus: httpStatus, now: hasTimedOut ? askedAt : now)
     }
 }

@@ -16,20 +16,19 @@ extension Readiness.HTTP {
     /// - Parameter answer: the start of the response, including the whole status line.
     /// - Returns: nil if the task is ready, otherwise the reason.
     public func fault(in answer: [UInt8]) -> String? {
+        let place = "GET \(path) at port \(port)"
         if answer.isEmpty { return "\(place): closed without an answer" }
+        guard let status = Self.status(in: answer) else { return "\(place): the answer is not HTTP" }
+        return statuses.contains { $0.contains(status.code) } ? nil : "\(place): \(status.text)"
+    }
+
+    /// The status of a response; nil if it is not HTTP.
+    public static func status(in answer: [UInt8]) -> (code: UInt16, text: Substring)? {
         let line = answer.prefix { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }
         let words = String(decoding: line, as: UTF8.self).split(separator: " ", maxSplits: 1)
         guard words.count == 2, words[0].hasPrefix("HTTP/1."), let status = UInt16(words[1].prefix(3)) else {
-            return "\(place): the answer is not HTTP"
+            return nil
         }
-        return statuses.contains { $0.contains(status) } ? nil : "\(place): \(words[1])"
-    }
-
-    private var place: String { "GET \(path) at port \(port)" }
-
-    /// Whether the status in a result of ``fault(in:)`` says that the program is not available yet; nil if it has none.
-    func isUnavailable(by fault: String) -> Bool? {
-        guard fault.hasPrefix("\(place): ") else { return nil }
-        return UInt16(fault.dropFirst("\(place): ".count).prefix(3)).map { (502...504).contains($0) }
+        return (status, words[1])
     }
 }

@@ -8,6 +8,8 @@ struct ReadinessMonitor: Hashable, Sendable {
     private(set) var isReady: Bool
     /// Why the container is not ready, as reported to the managers.
     private(set) var fault = ""
+    /// The HTTP status of the answer that `fault` describes.
+    private var httpStatus: UInt16?
     /// How often `fault` has changed since the container was last ready, and when it may change next.
     private var faultsTold = 0
     private var nextFaultAt: Instant
@@ -27,9 +29,7 @@ struct ReadinessMonitor: Hashable, Sendable {
     }
 
     /// Whether the program's HTTP status asks for patience; nil if ``fault`` is not about a status.
-    var isUnavailable: Bool? {
-        if case .http(let http) = readiness.probe { http.isUnavailable(by: fault) } else { nil }
-    }
+    var isUnavailable: Bool? { isReady ? nil : httpStatus.map { (502...504).contains($0) } }
 
     /// - Returns: whether to run a probe now.
     mutating func onTick(now: Instant) -> Bool {
@@ -40,13 +40,13 @@ struct ReadinessMonitor: Hashable, Sendable {
     }
 
     /// - Parameter answer: nil if the container is ready, otherwise the reason.
-    mutating func onAnswer(_ answer: String?, now: Instant) {
+    mutating func onAnswer(_ answer: String?, httpStatus: UInt16? = nil, now: Instant) {
         let effort = askedAt.map { now - $0 } ?? .zero
         askedAt = nil
         if let answer {
             failures = min(failures, .max - 1) + 1
             // A ready container tolerates transient failures.
-            if !isReady || failures >= readiness.retries { note(answer, now: now) }
+            if !isReady || failures >= readiness.retries { note(answer, httpStatus, now: now) }
         } else {
             (failures, isReady, fault, faultsTold) = (0, true, "", 0)
         }
@@ -55,10 +55,10 @@ struct ReadinessMonitor: Hashable, Sendable {
 
     /// Updates the reason, with exponential backoff: each change costs the managers a write, and a reason that contains
     /// a timestamp would change with every probe.
-    private mutating func note(_ answer: String, now: Instant) {
+    private mutating func note(_ answer: String, _ status: UInt16?, now: Instant) {
         guard isReady || fault != answer && nextFaultAt <= now else { return }
         isReady = false
-        fault = answer
+        (fault, httpStatus) = (answer, status)
         let pause = Duration.seconds((1 << min(faultsTold, 16)) - 1)
         nextFaultAt = now + min(pause, AgentLimits.maxReadinessReportDelay)
         faultsTold += 1

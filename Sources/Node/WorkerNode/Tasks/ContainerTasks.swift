@@ -627,24 +627,24 @@ extension TaskRecord {
 
 /// Readiness probes. Only command probes run a program in the container.
 extension ContainerTasks {
-    /// Runs a readiness probe: nil if the task is ready, otherwise the reason.
-    func fault(of task: TaskID, _ readiness: Readiness) async -> String? {
-        guard let container = container(of: task) else { return "there is no container of it here" }
+    /// Runs a readiness probe. The reason is nil if the task is ready.
+    func fault(of task: TaskID, _ readiness: Readiness) async -> (reason: String?, httpStatus: UInt16?) {
+        guard let container = container(of: task) else { return ("there is no container of it here", nil) }
         do {
             try await container.awaitUnpaused()
             switch readiness.probe {
             case .command(let test):
                 let result = try await container.check(Healthcheck.arguments(of: test), timeout: readiness.timeout)
-                return result.fault(of: test.dropFirst().joined(separator: " "), within: readiness.timeout)
+                return (result.fault(of: test.dropFirst().joined(separator: " "), within: readiness.timeout), nil)
             case .tcp(let port):
                 _ = try await container.ask(port: port, at: addresses(of: task), within: readiness.timeout)
-                return nil
+                return (nil, nil)
             case .http(let http):
                 let answer = try await container.ask(
                     port: http.port, at: addresses(of: task), http.request, within: readiness.timeout)
-                return http.fault(in: answer)
+                return (http.fault(in: answer), Readiness.HTTP.status(in: answer)?.code)
             }
-        } catch let failure as Failure { return failure.message } catch { return "\(error)" }
+        } catch let failure as Failure { return (failure.message, nil) } catch { return ("\(error)", nil) }
     }
 
     private func addresses(of task: TaskID) -> [IPv4Address] {
