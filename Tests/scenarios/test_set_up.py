@@ -10,7 +10,7 @@ AFTER_MIGRATION = {"migrate": {"condition": "service_completed_successfully"}}
 IDLE = "sleep 999 & wait"
 SERVER = "httpd -f -p 5432 -h /www & wait"
 # As in the images of PostgreSQL and MariaDB, a temporary server that clients do not reach comes first.
-DATABASE = f"httpd -p 9100; httpd -f -p 127.0.0.1:5432 & sleep 5; kill $$!; wait; {SERVER}"
+DATABASE = f"httpd -f -p 9100 & httpd -f -p 127.0.0.1:5432 & sleep 10; kill $$!; wait $$!; {SERVER}"
 QUERY = "wget -qO- http://db:5432/"
 
 
@@ -56,7 +56,7 @@ class FirstMigrations(SetUpCase):
         self.assertEqual(self.runs(), 1)
 
     def test_hook_waits_although_the_temporary_server_is_healthy(self) -> None:
-        script = DATABASE.removeprefix("httpd -p 9100; ")
+        script = DATABASE.removeprefix("httpd -f -p 9100 & ")
         db = self.program(script, image=EXPOSING, healthcheck={"test": "true", "interval": "1s"})
         web = self.hooked(QUERY, depends_on={"db": {"condition": "service_healthy"}})
         self.deploy({"services": {"db": db, "web": web}})
@@ -167,7 +167,7 @@ class RepeatedDeployments(SetUpCase):
         self.assertEqual((len(self.tasks(f"{self.name}_worker")), self.runs()), (1, 1))
 
     def test_database_that_has_shut_down_starts_and_a_completed_service_does_not(self) -> None:
-        seed = self.counted("httpd -p 80; sleep 2", depends_on=["db"])
+        seed = self.counted("httpd -f -p 80 & sleep 2", depends_on=["db"])
         file = EDITION | {"services": {"db": self.program(SERVER), "cache": self.program(SERVER), "seed": seed}}
         self.deploy(file)
 
