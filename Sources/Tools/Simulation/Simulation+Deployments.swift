@@ -8,6 +8,8 @@ struct Deployers {
     var clients: [SimulatedDeployer] = []
     /// The deployment that follows the faults, and has to succeed.
     var last: DeploymentID?
+    /// The one after it, which upgrades the store together with a broken service.
+    var brokenUpgrade: DeploymentID?
     var calmSince: Microseconds?
     var conversions = ConversionChecker()
 }
@@ -41,6 +43,11 @@ extension Simulation {
             propose(changes, through: process)
             return client.isGone ? nil : client
         }
+    }
+
+    /// The seed itself chooses the runs with a store, which costs the others no random number.
+    private var storeImage: String? {
+        options.seed % 7 == 0 ? ConversionChecker.databaseImage : options.seed % 7 < 3 ? "store" : nil
     }
 
     private func newRevisionID() -> RevisionID { RevisionID(using: &chance.random) }
@@ -135,9 +142,8 @@ extension Simulation {
             parts.append(part)
         }
         let release = nextValue()
-        // The seed itself chooses the runs with a store, so that the others draw the same numbers with and without it.
-        if options.seed % 7 < 3, let index = parts.firstIndex(where: { $0.name == "shop_db" }) {
-            parts[index].image = "\(options.seed % 7 == 0 ? ConversionChecker.databaseImage : "store"):\(release)"
+        if let storeImage, let index = parts.firstIndex(where: { $0.name == "shop_db" }) {
+            parts[index].image = "\(storeImage):\(release)"
         }
         return StackWish(stack: stack, release: release, parts: parts)
     }
@@ -151,6 +157,7 @@ extension Simulation {
         deployers.calmSince = since
         guard deployers.clients.isEmpty, tables.deployments.sorted.allSatisfy(\.isFinished) else { return }
         guard deployers.last == nil else {
+            if let storeImage, deployers.brokenUpgrade == nil { return upgradeBesideBrokenService(to: storeImage) }
             let jobs = tables.services.sorted.filter { $0.spec.mode.isJob && deploymentsProblem == nil }
             return propose(jobs.map { .delete(.service($0.id), version: nil) }, through: process)
         }
@@ -164,13 +171,25 @@ extension Simulation {
         (deployers.last, deployers.clients) = (client.id, [client])
     }
 
+    /// Nothing mends the stack afterwards, so the rollback has to leave every service running.
+    private func upgradeBesideBrokenService(to image: String) {
+        let release = nextValue()
+        let store = StackWish.Part(name: "shop_db", image: "\(image):\(release)")
+        var wish = StackWish(
+            stack: "shop", release: release, parts: [store, .init(name: "shop_web", image: "missing")])
+        (wish.rollsBack, wish.timeout) = (true, .seconds(5))
+        let client = deployer(of: wish, steps: (before: 200, after: 200), detaches: chance.percent(50))
+        (deployers.brokenUpgrade, deployers.clients) = (client.id, [client])
+    }
+
     /// Nil once all deployments have ended.
     var deploymentsProblem: String? {
         guard options.deployments > 0 else { return nil }
         if let open = leader?.tables.deployments.sorted.first(where: { !$0.isFinished }) {
             return "deployment \(open.id) is still \(open.phase), with the turn \(open.turn): \(open.log.suffix(2))"
         }
-        return deployers.last.map(deploymentChecker.hasEnded) == true ? nil : "the last deployment has not run"
+        let last = storeImage == nil ? deployers.last : deployers.brokenUpgrade
+        return last.map(deploymentChecker.hasEnded) == true ? nil : "the last deployment has not run"
     }
 
     func checkDeployments(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
