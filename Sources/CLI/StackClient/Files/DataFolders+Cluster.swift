@@ -3,6 +3,7 @@ package import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import Primitives
 package import SwarmClient
 
 extension DataFolders {
@@ -96,8 +97,8 @@ extension StackDeployment {
         // A commit that would replace data is held instead.
         if plan.shipsFiles, plan.checkout == nil, !folders.sources.isEmpty {
             let used = try await writtenPaths(folders)
-            let texts = folders.sources.filter { !used.isEmpty && $0.value == .file && DataFolders.isText(at: $0.key) }
-            hints = folders.keepLiveBinds(in: &plan, used: used, textFiles: Set(texts.keys))
+            let texts = used.isEmpty ? [] : try await unwrittenTexts(folders)
+            hints = folders.keepLiveBinds(in: &plan, used: used, textFiles: texts)
         }
         hints += folders.chooseVolumes(in: &plan)
         engine.output.warn(of: hints)
@@ -119,6 +120,19 @@ extension StackDeployment {
             paths.formUnion(mounts.filter { $0.mountType == "bind" && $0.ReadOnly != true }.map(\.dataSource))
         }
         return paths
+    }
+
+    /// The text files among the sources, except those of a node that have changed since the stack's creation.
+    private func unwrittenTexts(_ folders: DataFolders) async throws -> Set<String> {
+        let texts = Set(folders.sources.keys.filter(DataFolders.isText))
+        if texts.isEmpty || folders.isRemote { return texts }
+        let services = try await engine.get(
+            ["services"], try EngineClient.filters([EngineClient.stackFilter(plan.name)]), as: [Docker.Service].self)
+        guard let creation = services.compactMap({ Timestamp(rfc3339: $0.CreatedAt) }).min() else { return [] }
+        return texts.filter { path in
+            var status = stat()
+            return stat(path, &status) == 0 && Duration(status.st_mtim) <= creation - Timestamp.zero
+        }
     }
 
     /// Names the nodes of the folders that were created since ``placeFolders()``.
