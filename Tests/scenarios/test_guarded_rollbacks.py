@@ -108,6 +108,13 @@ class GuardedRollbacks(RollbackCase):
         self.assertIn("was rolled back to revision 1", self.ending())
         self.assertEqual((self.page("/done-2"), self.page("/format")), ("", "1"))
 
+    @slow
+    def test_kept_deployment_advises_no_downgrade(self) -> None:
+        self.deploy(self.file(1, STRICT))
+        output = self.deploy(self.file(2, STRICT), "--on-failure=keep", must_succeed=False).stderr
+        self.assertIn("_store may convert its data", output)
+        self.assertNotIn("stack rollback", output)
+
     def test_store_that_crashes_is_rolled_back_at_once(self) -> None:
         self.assertIn("it is at revision 1 again", self.upgrade(f"[ $$V = 1 ] || exit 1; {TOLERANT}"))
 

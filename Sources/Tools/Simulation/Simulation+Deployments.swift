@@ -171,7 +171,7 @@ extension Simulation {
         (deployers.last, deployers.clients) = (client.id, [client])
     }
 
-    /// Nothing mends the stack afterwards, so the rollback has to leave every service running.
+    /// During the faults, other deployments mostly take over before such a rollback has ended.
     private func upgradeBesideBrokenService(to image: String) {
         let release = nextValue()
         let store = StackWish.Part(name: "shop_db", image: "\(image):\(release)")

@@ -48,6 +48,9 @@ extension StackDeployment {
         }
         if let partial {
             failure.message += "\n" + partial + (error.map { "\nThe stack does not work yet: \($0)" } ?? "")
+            if cause.status == .timedOut, policy.onFailure == nil {
+                failure.message += "\nIf it is only slow, deploy again with a longer --timeout."
+            }
             failure.disconnection = nil
             return .failed(failure)
         }

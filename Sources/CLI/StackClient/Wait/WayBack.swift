@@ -26,6 +26,13 @@ enum WayBack {
             let working = fit.dropFirst(unmarked.count).first ?? fit.first,
             working.Number != present.Number, working.Services != present.Services
         else { return nil }
+        // A paused update has already given its failed replicas back to the former version.
+        let going: [Docker.Service] = services.filter { $0.UpdateStatus?.State != "paused" }
+        let upgraded: [String] = VolumeSuccession(of: name, from: going, to: working.Services).changedImages
+        if kind == "stack", !upgraded.isEmpty {
+            return "The new image of \(upgraded.joined(separator: ", ")) may convert its data, which a rollback could "
+                + "damage. Let it finish its start and keep that image. Correct any other fault, and try again"
+        }
         return "To return to what worked before, run "
             + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
     }

@@ -72,7 +72,8 @@ extension StoredDeployment {
             let end = returnTo == 0 ? "when \(period) ends" : "once it has started, or \(period) ends"
             return withdrawnServices.contains(name)
                 ? "\(name) runs on without routes and ingress ports, as it may be setting up its data. The leader removes it \(end)."
-                : "\(name) runs on, as it may be converting its data. The leader rolls it back \(end), if its data allows that."
+                : "\(name) runs on, as it may be converting its data. The leader decides \(end): a database keeps "
+                    + "its new image, and another service returns if its former version still runs."
         }
         if lines.isEmpty { return nil }
         if !waiting.isEmpty {
