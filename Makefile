@@ -91,6 +91,7 @@ basic-test-deps: deps ## Install what `make test` needs in addition; starts no s
 test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QEMU; starts no service.
 	@deploy/build/install.sh "for the tests of clusters" $(TEST_DEPS) $(CGROUP2_DEPS)
 	@[ "$$(uname -m)" != x86_64 ] || Tests/machines/cgroup2/cgroup2.sh fetch
+	@Tests/peers/databases/fetch.py || echo "without the real databases, their tests are skipped" >&2
 
 .PHONY: client-deps
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.

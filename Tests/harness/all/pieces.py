@@ -78,6 +78,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("migration", f"Tests/peers/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
         Piece("docker-py", f"Tests/peers/docker-py/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
+        Piece("databases", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/databases", 1200),
         Piece("shop", f"{SHOP} {PROGRAMS}", 1100, ("client-deps",)),
         Piece("shop/follow", f"{SHOP} {PROGRAMS} FollowedShop", 1100, ("client-deps",)),
         Piece("shop/contained", f"{SHOP} {PROGRAMS} ContainedShop", 600, ("client-deps",)),

@@ -1,0 +1,15 @@
+"""The edition does no harm to real databases. These are some cells of the table in Tests/peers/databases."""
+
+from peers.databases import rows
+from peers.databases.cell import Cell, cell
+from peers.databases.columns import DJANGO, MARIADB, REDIS
+
+
+class RealDatabases(Cell):
+    at_once, budget_seconds = 5, 120
+
+    test_redis_survives_an_upgrade_beside_a_typo = cell(rows.upgrade, REDIS, has_edition=True)
+    test_mariadb_finishes_its_set_up_beside_a_typo = cell(rows.first_deployment, MARIADB, has_edition=True)
+    test_replicas_keep_their_data_when_the_line_is_added = cell(rows.anonymous_volumes, REDIS, has_edition=False)
+    test_django_and_postgres_return_after_a_stop = cell(rows.stop, DJANGO, has_edition=True)
+    test_first_migration_finds_postgres = cell(rows.migration_hook, DJANGO, has_edition=True)
