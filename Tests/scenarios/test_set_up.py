@@ -187,7 +187,7 @@ class RepeatedDeployments(SetUpCase):
         self.write("runs", "")
         self.deploy(self.beside_poller(1), "--detach")
         self.becomes(lambda: self.runs() > 1, True)
-        self.assertIn("poller was failing before", self.deploy(self.beside_poller(2), "--timeout=60s").stderr)
+        self.assertIn("poller failed before", self.deploy(self.beside_poller(2), "--timeout=60s").stderr)
 
     def test_crashing_application_stays_a_failure(self) -> None:
         for version in (1, 2):

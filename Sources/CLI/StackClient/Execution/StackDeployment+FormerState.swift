@@ -37,8 +37,10 @@ extension StackDeployment {
         if kept.isEmpty || scope.isOfCommit || wait.detach { return }
         let unproven = try await unprovenServices(countsDetached: !hasChanges)
         scope.excused = Set(kept.map(\.name)).subtracting(unproven).subtracting(scope.changed)
-        for name in scope.excused.sorted() {
-            engine.output.warning("service \(name) was failing before this deployment, which does not change it")
+        // The others are only slow.
+        let crashed = formerFacts.filter { facts in facts.tasks.contains { $0.isCurrent && $0.state == .failed } }
+        for name in crashed.map(\.name).sorted() where scope.excused.contains(name) {
+            engine.output.warning("a task of \(name) failed before this deployment, which does not change the service")
         }
     }
 
