@@ -7,7 +7,7 @@ from pathlib import Path
 from harness import IMAGE, LabCase, Result, releases, slow, wait_for
 
 # A search by version would unpack all releases.
-COMMITS = {"0.5.0": "3d58e7b6", "0.6.0": "52b756db"}
+COMMITS = {"0.5.0": "3d58e7b6", "0.6.0": "52b756db", "0.7.0": "8d358f0a"}
 HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
 PROXY = """
 defaults
