@@ -126,11 +126,17 @@ class LeftFolders(FolderCase):
             return service(bind, *volumes, script=f"touch {target}/file; {COUNT}")
 
         sticky = {"x-sticky": True}
-        services = {"web": app("web"), "queue": app("queue", "a:/d") | sticky, "db": app("db", "b:/d", target=DATA) | sticky}
+        services = {
+            "web": app("web"),
+            "queue": app("queue", "a:/d") | sticky,
+            "db": app("db", "b:/d", target=DATA) | sticky,
+        }
         self.set("n1", "pause")
         self.deploy({"services": services, "volumes": {"a": {}, "b": {}}})
         self.set("n1", "active")
-        self.fails_with("binds a folder whose files node n1 lacks", self.swarmctl, "volume", "move", f"{self.name}_b", "n1")
+        self.fails_with(
+            "binds a folder whose files node n1 lacks", self.swarmctl, "volume", "move", f"{self.name}_b", "n1"
+        )
         self.swarmctl("service", "rm", f"{self.name}_db")
         self.swarmctl("volume", "move", f"{self.name}_a", "n1")
         self.drain("n2")
