@@ -15,7 +15,7 @@ QUERY = "wget -qO- http://db:5432/"
 
 
 class SetUpCase(LabCase):
-    managers, workers, at_once = 1, 0, 9
+    managers, workers, at_once = 1, 0, 10
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -60,6 +60,12 @@ class FirstMigrations(SetUpCase):
         db = self.program(script, image=EXPOSING, healthcheck={"test": "true", "interval": "1s"})
         web = self.hooked(QUERY, depends_on={"db": {"condition": "service_healthy"}})
         self.deploy({"services": {"db": db, "web": web}})
+        self.assertEqual(self.runs(), 1)
+
+    def test_hook_waits_for_the_check_of_a_database_that_listens(self) -> None:
+        check = {"test": "test -e /up", "interval": "1s", "retries": 200}
+        db = self.program(f"(sleep 10; touch /up) & {SERVER}", image=EXPOSING, healthcheck=check)
+        self.deploy({"services": {"db": db, "web": self.hooked(QUERY, depends_on=["db"])}})
         self.assertEqual(self.runs(), 1)
 
     def test_hook_of_a_detached_deployment_waits_for_a_published_port(self) -> None:
@@ -120,7 +126,7 @@ class SilentDependency(SetUpCase):
             services["web"] = self.hooked("true", depends_on=["worker"], environment=[f"V={web}"])
             return self.deploy({"services": services}).output
 
-        self.assertRegex(release(1, 1), "does not listen at port 5432 or 5433; .* deployed anyway")
+        self.assertRegex(release(1, 1), "accepts no connections at port 5432 or 5433; .* deployed anyway")
         self.assertNotIn("listen", release(1, 2) + release(2, 3))
         self.assertEqual(self.runs(), 3)
 

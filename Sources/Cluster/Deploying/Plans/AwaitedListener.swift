@@ -10,7 +10,7 @@ struct AwaitedListener {
     let ports: String
     let isOverdue: Bool
 
-    var denial: String { "it does not listen at port \(ports)" }
+    var denial: String { "it accepts no connections at port \(ports)" }
 
     /// - Parameters:
     ///   - waited: how long the dependent has waited. A task that was overdue before then is not awaited.
@@ -19,7 +19,11 @@ struct AwaitedListener {
         for task in service.tasks where task.isCurrent && task.isWanted && !task.state.isTerminal {
             var exposed = service.exposedPorts
             if task.knownCause == .portUnopened { exposed.formUnion(ExposedPorts.ports(in: task.cause?.subject)) }
-            guard let open = task.listeningPorts, !exposed.isEmpty, exposed.isDisjoint(with: open),
+            guard let open = task.listeningPorts else { continue }
+            // Nodes refuse the connections to a task until it has passed its checks.
+            let isUnchecked = !open.isEmpty && !service.tasks.contains(where: \.isRunningAndReady)
+            if isUnchecked, exposed.isEmpty { exposed = Set(open) }
+            guard !exposed.isEmpty, isUnchecked || exposed.isDisjoint(with: open),
                 open.isEmpty || task.health != .healthy && task.isReady != true, let start = task.since,
                 date - start < WaitLimits.listenTimeout + waited
             else { continue }
