@@ -152,10 +152,12 @@ class GuardedRollbacks(RollbackCase):
         file["services"]["web"] = service(3)
         self.deploy(file)
         self.becomes(answers, ["2", "2"])
-        self.assertEqual((self.task_ids(), [each["Phase"] for each in self.records()]), (tasks, ["succeeded", "failed"]))
+        self.assertEqual(self.task_ids(), tasks)
+        self.assertEqual([each["Phase"] for each in self.records()], ["succeeded", "failed"])
 
     def test_first_start_is_removed_after_its_start_period(self) -> None:
-        self.assertIn("_store runs on", self.failure(self.file(2, TOLERANT, **{"x-readiness": {"start_period": "60s"}})))
+        file = self.file(2, TOLERANT, **{"x-readiness": {"start_period": "60s"}})
+        self.assertIn("_store runs on", self.failure(file))
         self.becomes(self.outcome, ("failed", "tasks-failed", True))
         self.assertEqual(self.versions(), {})
         self.assertNotIn(self.name, self.swarmctl("network", "ls").stdout)
