@@ -47,7 +47,8 @@ extension StackDeployment {
             failure.message = Ending.undone(failure.message)
         }
         if let partial {
-            failure.message += "\n" + partial + (error.map { "\nThe stack does not work yet: \($0)" } ?? "")
+            failure.message +=
+                "\n" + partial + (error.map { Ending.undone("\nThe stack does not work yet: \($0)") } ?? "")
             if cause.status == .timedOut, policy.onFailure == nil {
                 failure.message += "\nIf it is only slow, deploy again with a longer --timeout."
             }
