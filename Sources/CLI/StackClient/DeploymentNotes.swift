@@ -14,6 +14,8 @@ package final class DeploymentNotes: Sendable {
         /// The pre-deploy job of the service in progress.
         var job: String?
         var memory = StackDeployment.Memory.nothing
+        /// The services that get a new image on their volumes.
+        var upgraded: [String] = []
         var isUndoing = false
         /// The daemon is out of reach, and the deployment has asked for a rollback on failure.
         var isLeftToLeader = false
@@ -77,6 +79,7 @@ package final class DeploymentNotes: Sendable {
     func run(_ job: String?) { state.withLock { $0.job = job } }
     func remember(_ memory: StackDeployment.Memory) { state.withLock { $0.memory = memory } }
     func show(complete: [String], open: [String]) { state.withLock { $0.progress = (complete, open) } }
+    func upgrade(_ names: [String]) { state.withLock { $0.upgraded = names } }
     func leaveToLeader() { state.withLock { $0.isLeftToLeader = true } }
     func undo() { state.withLock { $0.isUndoing = true } }
 }
@@ -115,6 +118,8 @@ extension DeploymentNotes.State {
                 "The managers roll it back unless it is complete and works: see `swarmctl stack status \(stack)`")
             return lines.joined(separator: "\n")
         }
+        let written = upgraded.filter { !left.contains("service \($0)") }
+        if let caution = WayBack.caution(about: written) { lines.append(caution + ".") }
         let ways = ["deploy again to continue", wayBack].compactMap { $0 }
         return lines.joined(separator: "\n") + "\nNothing is undone automatically: " + ways.joined(separator: ", or ")
     }

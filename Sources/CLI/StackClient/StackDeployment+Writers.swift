@@ -10,6 +10,12 @@ extension StackDeployment {
             of: plan.name, from: objects.services(of: plan.name), to: plan.services.map { Docker.ServiceSpec($0.spec) })
     }
 
+    /// The services that ``execution`` gives a new image on their volumes.
+    var upgradedServices: [String] {
+        let specs = execution.services.compactMap(\.spec).map { Docker.ServiceSpec($0) }
+        return VolumeSuccession(of: plan.name, from: objects.services(of: plan.name), to: specs).changedImages
+    }
+
     /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
     /// rollback would start the new writers while these still stop.
     func removeWriters(beforeReturningTo number: UInt64) async throws {
@@ -27,7 +33,7 @@ extension StackDeployment {
 extension EngineClient {
     /// - Parameter number: nil for the revision that the managers choose.
     /// - Returns: nil if there is no such revision, which the rollback itself reports.
-    fileprivate func succession(
+    func succession(
         ofStack name: String, returningTo number: UInt64?
     ) async throws -> (number: UInt64, volumes: VolumeSuccession)? {
         let history: [Docker.Revision]

@@ -38,7 +38,7 @@ package struct StackDeployment {
     /// Called with the turn, before the first change.
     var confirm: (@Sendable () async throws -> Void)?
     /// The steps for the services, once they are planned.
-    var execution = DeploymentPlan()
+    var execution = DeploymentPlan() { didSet { notes.upgrade(upgradedServices) } }
     /// The resolved tags, by image name as written in the files.
     var pinnedImages: [String: PinnedImage] = [:]
     var binds = MissingBindWatch()

@@ -29,12 +29,18 @@ enum WayBack {
         // A paused update has already given its failed replicas back to the former version.
         let going: [Docker.Service] = services.filter { $0.UpdateStatus?.State != "paused" }
         let upgraded: [String] = VolumeSuccession(of: name, from: going, to: working.Services).changedImages
-        if kind == "stack", !upgraded.isEmpty {
-            return "The new image of \(upgraded.joined(separator: ", ")) may convert its data, which a rollback could "
-                + "damage. Let it finish its start and keep that image. Correct any other fault, and try again"
-        }
-        return "To return to what worked before, run "
-            + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+        let command = "To return to what worked before, run `swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+        guard let caution = caution(about: upgraded) else { return command }
+        // A single service has failed itself, so it may have no other way back.
+        return kind == "stack"
+            ? "\(caution) and keep that image. Correct any other fault, and try again" : "\(caution).\n\(command)"
+    }
+
+    /// The warning that precedes advice to roll back, if these services have a new image on their volumes.
+    static func caution(about upgraded: [String]) -> String? {
+        if upgraded.isEmpty { return nil }
+        return "The new image of \(upgraded.joined(separator: ", ")) may convert its data, which a rollback could "
+            + "damage. Let it finish its start"
     }
 }
 
@@ -70,6 +76,12 @@ extension StackDeployment {
 }
 
 extension EngineClient {
+    /// See ``WayBack/caution(about:)``.
+    package func caution(aboutReturning stack: String, to number: UInt64) async -> String? {
+        guard number > 0, let back = try? await succession(ofStack: stack, returningTo: number) else { return nil }
+        return WayBack.caution(about: back.volumes.changedImages)
+    }
+
     /// Appends the way back to the failure of a service's update, promotion or rollback.
     package func withWayBack(_ failure: CommandFailure, ofService id: String, _ requested: RequestedSpec?) async
         -> CommandFailure

@@ -172,6 +172,7 @@ struct StackCancel: EngineCommand {
         Console.line("Cancelled deployment \(id) of stack \(stack), by \(deployment.Author)")
         // It may have changed its first service since it was listed.
         guard let number = try await engine.deployments(ofStack: stack, id: id).first?.ReturnTo else { return }
+        if let caution = await engine.caution(aboutReturning: stack, to: number) { Console.line(caution + ".") }
         let command = number == 0 ? "rm \(stack)` removes the stack" : "rollback --to \(number) \(stack)` goes back"
         Console.line("Nothing is undone automatically: `swarmctl stack \(command)")
     }
