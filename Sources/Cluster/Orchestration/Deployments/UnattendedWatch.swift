@@ -16,6 +16,8 @@ package struct UnattendedWatch: Sendable {
     private let unchanged: [String]
     /// The failed set-up services that run again besides its changes. Another failure of theirs undoes nothing.
     private let retried: [String]
+    /// The services that a retry finds already written. They have yet to work, like its own changes.
+    private let unproven: [String]
     private let start: Timestamp
     private var nextLook = Timestamp.zero
 
@@ -38,6 +40,8 @@ package struct UnattendedWatch: Sendable {
         let changes = plan.services.filter(\.action.isChange)
         let again = changes.filter { $0.action == .restart && $0.wasFailing && $0.former?.holds(for: $0.spec) == true }
         retried = again.count < changes.count ? again.map(\.name) : []
+        unproven = plan.services.filter { deployment.retries != nil && $0.action == .keep && $0.spec != nil }.map(
+            \.name)
         start = min(now, max(deployment.since, steadySince))
     }
 
@@ -62,8 +66,8 @@ package struct UnattendedWatch: Sendable {
         case .failed(let message): return .failed(.tasksFailed, message)
         case .timedOut(let message): return .failed(.timedOut, message)
         case .converged:
-            let names = replaced.joined(separator: ", ")
-            return replaced.isEmpty
+            let names = Set(unproven).intersection(overtaken).union(replaced).sorted().joined(separator: ", ")
+            return names.isEmpty
                 ? .succeeded : .failed(.superseded, "changed by another command meanwhile: \(names)")
         }
     }
