@@ -79,7 +79,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
-        "Access", "Deploying",
+        "Access", "Deploying", "Recovering",
     ],
     "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
@@ -186,7 +186,8 @@ let core: [Target] = [
     tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
     module("Deploying", ["Primitives", "ClusterModel"], for: .size),
     module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Access", "Deploying", heaps]),
-    tests("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Deploying"]),
+    module("Recovering", ["Primitives", "ClusterModel", "ClusterState", "Orchestration"], for: .size),
+    tests("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Deploying", "Recovering"]),
     module(
         "ManagerCore",
         [
@@ -200,7 +201,7 @@ let core: [Target] = [
         "Simulation",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "Deploying", "ManagerCore", "AgentCore", heaps,
+            "Deploying", "Recovering", "ManagerCore", "AgentCore", heaps,
         ]),
     // These two are drivers. The simulator starts its workers with them.
     module("CLinux"),
@@ -327,12 +328,12 @@ let drivers: [Target] = [
         "Problems",
         [
             "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "LinuxSystem", "DockerSchema",
-            "Following", nioSSL, logging,
+            "Following", "Recovering", nioSSL, logging,
         ], for: .size),
     module(
         "EngineAPI",
         [
-            "Following", "Problems",
+            "Following", "Problems", "Recovering",
             "Age",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
@@ -357,7 +358,7 @@ let drivers: [Target] = [
         name: "EngineFakes",
         dependencies: [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EngineAPI",
-            "Orchestration", "Problems", crypto, nioCore, logging,
+            "Orchestration", "Problems", "Recovering", crypto, nioCore, logging,
         ],
         path: "Tests/Unit/API/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
     tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
@@ -366,7 +367,7 @@ let drivers: [Target] = [
         [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
-            "LinuxSystem", "Problems", asyncHTTPClient, logging,
+            "LinuxSystem", "Problems", "Recovering", asyncHTTPClient, logging,
             nioCore, nioEmbedded, nioHTTP1, nioPosix,
         ]),
 ]
@@ -465,7 +466,7 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Following", "Problems", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
+            "Following", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",

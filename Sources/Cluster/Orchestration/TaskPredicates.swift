@@ -197,10 +197,10 @@ extension Node {
     }
 
     /// Whether the node accepts new tasks.
-    var isAvailable: Bool { status.state == .ready && spec.availability == .active }
+    package var isAvailable: Bool { status.state == .ready && spec.availability == .active }
 
     /// Whether the node meets the constraints and platforms, so that such tasks may run and stay here.
-    func satisfies(_ placement: Placement) -> Bool {
+    package func satisfies(_ placement: Placement) -> Bool {
         placement.unmetConstraint(on: self) == nil && runsImage(of: placement)
     }
 

@@ -8,6 +8,7 @@ import Logging
 import ManagerNode
 import Orchestration
 import Primitives
+import Recovering
 
 /// The surviving manager: its addresses after the recovery, and everything it needs to continue alone.
 private struct Survivor {

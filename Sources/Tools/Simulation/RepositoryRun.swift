@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import Orchestration
 import Primitives
+import Recovering
 
 /// Clusters that follow each other on one repository: each is backed up, copied in drills, and lost with all machines.
 /// The control loops run without Raft, and agents obey at once.

@@ -5,6 +5,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 
 /// The volumes and binds under a recovery kit.
 extension BackupRequests {

@@ -5,6 +5,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 
 extension BackupRequests {
     /// Restores a volume. With `dry-run`, only describes the restore.

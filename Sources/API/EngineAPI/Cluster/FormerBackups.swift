@@ -3,6 +3,7 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
+import Recovering
 
 /// Reads the repositories for a ``BackupSearch``, and stores the data that it finds missing.
 struct FormerBackups {

@@ -3,6 +3,7 @@ public import ClusterState
 public import DockerSchema
 import Orchestration
 import Primitives
+import Recovering
 
 extension Docker.KitRestore {
     public func omits(_ item: LostData) -> Bool { (Without ?? []).contains { $0 == item.name || $0 == item.title } }

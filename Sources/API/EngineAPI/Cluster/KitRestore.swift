@@ -6,6 +6,7 @@ import HummingbirdCore
 import NIOCore
 import Orchestration
 import Primitives
+import Recovering
 
 /// Begins a cluster on this node from a recovery kit.
 public protocol KitRestorePort: Sendable {

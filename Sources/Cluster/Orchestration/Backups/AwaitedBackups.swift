@@ -4,8 +4,6 @@ import Primitives
 
 /// The rule for ``AwaitedData``: while data is missing, no task of any kind creates an empty volume of its name.
 extension ClusterTables {
-    private static let namedEmptyStarts = 50
-
     /// Whether a backup has data of this name that is not in use again.
     public func awaitsBackup(of name: String) -> Bool { cluster?.awaited[name]?.nodes ?? 0 > 0 }
 
@@ -32,21 +30,10 @@ extension ClusterTables {
     }
 
     /// The nodes that have reported the volume, or started a task on the folder, since the cluster's restore.
-    func heardHolders(of name: String) -> [Node] {
+    package func heardHolders(of name: String) -> [Node] {
         guard name.hasPrefix("/") else { return holders(ofVolume: name).filter { $0.description?.restoredAt == nil } }
         let used = storedVolumes { $0.name == name && $0.folder?.use == .started }.map(\.binding.node)
         return nodes.sorted.filter { used.contains($0.id) && $0.isHeard }
-    }
-
-    /// The backups of one former node, among those of a name that several have had. Data that is back is passed over.
-    public func backups(among all: [StoredBackup], toReturnTo node: Node) -> [StoredBackup] {
-        guard let name = all.first?.volume else { return [] }
-        let back = heardHolders(of: name).compactMap { $0.volumes.named(name)?.data?.identity.lineage }
-        let open = all.filter { $0.identity.map { back.contains($0.lineage) } != true }
-        guard let last = open.last(where: { $0.host == node.hostname }) ?? open.last else { return all }
-        return open.filter {
-            $0.host == last.host || $0.identity != nil && $0.identity?.lineage == last.identity?.lineage
-        }
     }
 
     /// The data that a cluster awaits once it is restored from this state.
@@ -66,42 +53,16 @@ extension ClusterTables {
         return awaited
     }
 
-    private func backedUpNames(on node: Node) -> Set<String> {
+    package func backedUpNames(on node: Node) -> Set<String> {
         let own = ownVolumes(of: node).filter { $0.backup != nil }.map(\.name)
         // The first backup of ordered data may be younger than the state.
         let ofKit = (node.description?.backups?.kit ?? []).map(\.name) + kitOrders(on: node).map(\.volume)
         return Set(own + ofKit)
     }
-
-    /// Warnings about the backed-up data of this state that its tasks do not wait for once `heir` has restored it.
-    public func unawaitedBackups(in restored: ClusterTables, heir: Node) -> [String] {
-        var warnings: [String] = []
-        for node in nodes.sorted {
-            let (saved, former) = (backedUpNames(on: node), NodeNames(node.id, node.description))
-            for data in coverage(on: node) where saved.contains(data.name) && data.cover != .skipped(.leftBehind) {
-                for service in data.services where !service.spec.isHook {
-                    let mount = MountedData.all(of: service.spec, on: [heir]).first { $0.name(on: former) == data.name }
-                    let isAwaited = mount != nil && service.spec.waitsForBackups && restored.awaitsBackup(of: data.name)
-                    let isBound = service.volumeBindings.contains { $0.volume == data.name }
-                    let isSafe = isAwaited || isBound || heir.volumes.named(data.name) != nil
-                    if isSafe, mount?.name ?? data.name == data.name { continue }
-                    let remedy =
-                        mount?.remedy(from: data.name, at: heir.meta.createdAt.rfc3339)
-                        ?? "`swarmctl volume restore \(data.name) --as NEW` makes a volume to mount instead"
-                    warnings.append(
-                        "\(service.spec.name) may start empty on another node, although \(data.name) of \(node.hostname) has a "
-                            + "backup. If it does, \(remedy)")
-                }
-            }
-        }
-        let more = warnings.count - Self.namedEmptyStarts
-        return Array(warnings.prefix(Self.namedEmptyStarts))
-            + (more > 0 ? ["\(more) more may start empty: compare them with `swarmctl volume ls --backups`"] : [])
-    }
 }
 
 extension ServiceSpec {
-    var waitsForBackups: Bool { labels[SlotHomes.label] != "false" && labels[AwaitedData.label] != "false" }
+    package var waitsForBackups: Bool { labels[SlotHomes.label] != "false" && labels[AwaitedData.label] != "false" }
 }
 
 /// Notes the return of awaited data, and ends its entries.

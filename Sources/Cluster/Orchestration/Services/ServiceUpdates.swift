@@ -125,7 +125,7 @@ public enum ServiceUpdates {
     }
 
     /// Increases with every change. It cannot be the raft index of the change, which the proposer does not know.
-    static func nextTaskVersion(_ service: Service) -> UInt64 {
+    package static func nextTaskVersion(_ service: Service) -> UInt64 {
         max(service.taskVersion, service.meta.version) + 1
     }
 }

@@ -135,7 +135,7 @@ extension Service {
 
 extension Node {
     /// The reported volumes and copies, sorted by name.
-    var volumes: [NodeVolume] { description?.volumes ?? [] }
+    package var volumes: [NodeVolume] { description?.volumes ?? [] }
 
     /// The least advanced of the copies that this node reports for the transfer; nil if any is missing.
     public func copy(for transfer: VolumeTransfer) -> VolumeCopy? {
@@ -153,5 +153,5 @@ extension Node {
 
 extension NodeVolume {
     /// `usedBy` has the form `SERVICE.SLOT`.
-    func isOf(service name: String) -> Bool { usedBy.split(separator: ".").dropLast().joined(separator: ".") == name }
+    package func isOf(service name: String) -> Bool { usedBy.split(separator: ".").dropLast().joined(separator: ".") == name }
 }

@@ -6,6 +6,7 @@ import EngineAPI
 import LinuxSystem
 import Orchestration
 import Primitives
+import Recovering
 import Restic
 import WorkerNode
 

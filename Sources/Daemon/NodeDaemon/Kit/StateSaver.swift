@@ -5,6 +5,7 @@ import Logging
 import ManagerNode
 import Orchestration
 import Primitives
+import Recovering
 import Restic
 
 /// Saves the cluster's state for its recovery kit, one state at a time. The shell of ``StateSchedule``.

@@ -5,6 +5,7 @@ import LinuxSystem
 import ManagerNode
 import Orchestration
 import Primitives
+import Recovering
 import X509
 
 /// A cluster restored from a backup, with this machine as its only manager.

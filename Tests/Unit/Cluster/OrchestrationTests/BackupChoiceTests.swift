@@ -1,6 +1,6 @@
 import ClusterModel
-import Orchestration
 import Primitives
+import Recovering
 import Testing
 
 @Suite struct BackupChoiceTests {

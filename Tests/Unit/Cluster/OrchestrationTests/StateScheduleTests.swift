@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import Orchestration
+@testable import Recovering
 
 @Suite struct StateScheduleTests {
     private var world: World

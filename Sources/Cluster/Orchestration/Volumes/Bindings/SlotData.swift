@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import ClusterState
 import Primitives
 
@@ -265,9 +265,9 @@ extension ReportedVolume {
 }
 
 extension Mount {
-    var bindingTarget: String { SlotMount.path(target) }
+    package var bindingTarget: String { SlotMount.path(target) }
 
-    var isAnonymous: Bool {
+    package var isAnonymous: Bool {
         guard case .volume("", _, let definition) = source else { return false }
         return definition.isFolder
     }

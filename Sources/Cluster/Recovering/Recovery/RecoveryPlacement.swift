@@ -1,12 +1,10 @@
 public import ClusterModel
 public import ClusterState
-import Deploying
+import Orchestration
 public import Primitives
 
-/// Where the data of lost machines goes, and which tasks wait for it.
+/// Where the data of lost machines goes.
 extension ClusterTables {
-    public var lostData: [LostData] { cluster?.recovery?.data ?? [] }
-
     /// The next data that one of the nodes can take. Data that services used together on one machine stays together.
     public func nextRecovery(on nodes: [Node]) -> (group: [LostData], node: Node)? {
         var groups: [[LostData]] = []
@@ -73,66 +71,6 @@ extension ClusterTables {
 
     func specs(using item: LostData) -> [ServiceSpec] { item.services.compactMap { service(named: $0)?.spec } }
 
-    /// Why the task, job or hook may not start yet; nil if all its data is back.
-    func recoveryWait(of task: ClusterTask) -> String? {
-        if lostData.isEmpty { return nil }
-        let node = task.nodeID.flatMap { nodes[$0] }
-        let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
-        let names = task.spec.container.mounts.compactMap { $0.folderName ?? $0.boundPath?.plainPath }
-            .map { task.expanded($0, on: place) }
-        let awaited = lostData.first { item in
-            let isUser = item.services.contains(task.serviceName)
-            let (isMounted, isLast) = (
-                names.contains(where: item.includes), item.usedBy == "\(task.serviceName).\(task.slot)"
-            )
-            if let node, node.hostname == item.hostname, isMounted || isUser { return true }
-            if isUser, isLast, item.isOfSlot { return true }
-            return isMounted && (!item.isNamesakeBack || isUser && node == nil && item.user != task.serviceName)
-        }
-        return awaited.map {
-            "it waits for the backup of \($0.title)\($0.fault.isEmpty ? "" : ", whose download has failed"): "
-                + "`swarmctl restore --kit FILE` shows what is left to do"
-        }
-    }
-
-    /// Why the service is not back; nil if it is.
-    public func recoveryDelay(of service: Service) -> (reason: String, needsUser: Bool)? {
-        var known = facts(of: service, for: .blank)
-        // An update that had failed before the loss says nothing about the recovery.
-        known.update = nil
-        let (state, all) = (Convergence(known), tasks(of: service.id))
-        let open = all.filter { $0.isActive && !$0.status.state.isTerminal }
-        if state.verdict == .converged || state.isJob && open.isEmpty { return nil }
-        if all.isEmpty, service.spec.mode == .global { return ("no node fits it", true) }
-        // A drill rejects tasks that would reach beyond the machine.
-        let spec = service.spec.task
-        if cluster?.isDrill == true,
-            spec.predefinedNetwork == .host
-                || all.flatMap(\.networks).contains(where: { networks[$0.network]?.spec.isOverlay == false })
-                || spec.container.mounts.contains(where: {
-                    if case .volume(_, _, let volume) = $0.source { !volume.isFolder } else { false }
-                }),
-            let task = all.first(where: { $0.status.state == .rejected })
-        {
-            return (task.status.error, true)
-        }
-        if let stuck = open.first(where: { $0.status.state == .pending && !$0.status.error.isEmpty }),
-            !all.contains(where: { $0.status.state == .failed || $0.status.state == .rejected })
-        {
-            return (stuck.status.error, true)
-        }
-        return (state.problems.first ?? state.summary, false)
-    }
-
-    /// Whether a task waits for something that no further node brings, such as data without a backup.
-    public func isStuckAfterRecovery(_ service: Service) -> Bool {
-        let round = SchedulingRound(self, for: [], now: .zero)
-        return tasks(of: service.id).contains { task in
-            task.isSchedulable && recoveryWait(of: task) == nil && task.spec.networkOwner == nil
-                && round.obstacles(to: Demand(task), of: service.id, on: task.nodeID) == nil
-        }
-    }
-
     /// The arguments of the commands after which the node satisfies the constraints of all services that fit no node.
     public func commands(toRunAllOn node: Node) -> [[String]] {
         var (host, commands) = (node, [[String]]())
@@ -163,12 +101,4 @@ extension ClusterTables {
         return (labels.isEmpty ? [] : [["node", "update"] + labels.flatMap { ["--label-add", $0] } + [node.hostname]])
             + commands
     }
-}
-
-extension LostData {
-    /// Whether this is the volume or folder, or a folder above it.
-    func includes(_ other: String) -> Bool { other == name || isFolder && other.hasPrefix(name + "/") }
-    /// The name of the service that used it last.
-    var user: String { usedBy.split(separator: ".").dropLast().joined(separator: ".") }
-    var isOfSlot: Bool { !usedBy.isEmpty && !usedBy.hasSuffix(".0") }
 }

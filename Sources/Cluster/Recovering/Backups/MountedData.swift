@@ -1,4 +1,5 @@
 import ClusterModel
+import Orchestration
 import Primitives
 
 /// A volume or created bind that a task of a service would mount.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Orchestration
 import Primitives
 
 /// Chooses a backup for each volume and folder of a saved state.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Orchestration
 public import Primitives
 
 /// The changes of the state in a recovery from a kit, in which the operator declares all machines lost.
@@ -41,21 +42,6 @@ extension ClusterTables {
             try commit(self.changes(settling: group, on: heir), now)
         }
         return taken
-    }
-
-    /// Replicas keep their slots, which lead to their data. Jobs and services that have completed do not run again.
-    private func replacingTasks(seed: UInt64, at now: Timestamp) -> [Change] {
-        var (random, slots, changes) = (SeededRandom(seed: seed), Set<TaskSlot>(), [Change]())
-        // After a failed update, the version that served goes on.
-        let ordered = tasks.sorted.filter(\.status.isServing) + tasks.sorted.filter { !$0.status.isServing }
-        for task in ordered where !task.isOfJob && !(task.isActive && task.status.state == .complete) {
-            changes.append(.delete(.task(task.id), version: nil))
-            guard task.isActive, task.slot > 0, let service = services[task.serviceID],
-                slots.insert(TaskSlot(of: task)).inserted
-            else { continue }
-            changes.append(.create(.task(TaskFactory.successor(of: task, service, on: nil, now: now, random: &random))))
-        }
-        return changes
     }
 
     /// Keeps git from replacing an earlier state with its newest commits at once.
@@ -172,21 +158,4 @@ extension ClusterTables {
 
 extension LostData {
     fileprivate func isBound(by binding: VolumeBinding) -> Bool { binding.node == node && includes(binding.volume) }
-}
-
-extension Roster {
-    /// After this time, a new node no longer counts as the replacement of a lost one.
-    private static let replacementTime = Duration.seconds(30 * 86_400)
-
-    /// The labels of the machine that had this host name before a restore, unless a node has taken its place.
-    public func labels(ofLost hostname: String, at now: Timestamp) -> [String: String] {
-        var namesakes: [Node] = []
-        nodes.forEachUnordered { if $0.hostname == hostname { namesakes.append($0) } }
-        if let former = namesakes.first {
-            guard namesakes.count == 1, let time = former.description?.restoredAt else { return [:] }
-            return now < time + Self.replacementTime ? former.spec.labels : [:]
-        }
-        guard let recovery = cluster?.recovery, now < recovery.startedAt + Self.replacementTime else { return [:] }
-        return recovery.machines.first { $0.hostname == hostname }?.spec.labels ?? [:]
-    }
 }
