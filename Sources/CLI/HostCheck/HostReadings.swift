@@ -17,6 +17,7 @@ public struct HostReadings: Hashable, Sendable {
     public var appArmor = AppArmor.usable
     /// The kind of container that the host itself runs in, such as `lxc`.
     public var container: String?
+    public var trial = Trial.skipped
     /// Whether `getrandom` returns without blocking.
     public var hasRandomNumbers = true
     public var entropyBits = 256

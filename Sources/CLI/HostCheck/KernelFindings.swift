@@ -36,16 +36,6 @@ extension HostReadings {
         }
     }
 
-    /// A warning, because a problem would stop `init` on a machine that needs no overlay network.
-    var deviceFindings: [Finding] {
-        if hasTUNDevice || missingParts.contains(.tun) { return [] }
-        return [
-            Finding(
-                .modules, .warning, "/dev/net/tun is missing: overlay networks do not work",
-                "Run `modprobe tun`. If this machine is a container, let its host pass that device in.")
-        ]
-    }
-
     /// A note, because `--strict` must not fail on a machine that needs no such rule.
     var egressFindings: [Finding] {
         if takesEgressRules || hasLostModules { return [] }
@@ -97,15 +87,6 @@ extension HostReadings {
                     "Install it: apt install apparmor")
             ]
         }
-    }
-
-    var containerFindings: [Finding] {
-        guard let container else { return [] }
-        return [
-            Finding(
-                .container, .warning, "this machine is itself a container (\(container))",
-                "Allow nested containers, its own cgroups and /dev/net/tun, or use a virtual machine.")
-        ]
     }
 
     var randomnessFindings: [Finding] {

@@ -3,7 +3,7 @@ import Primitives
 /// The results with which `init` and `join` end.
 extension HostReadings {
     public func findings(ofNewNodeAt advertised: String) -> [Finding] {
-        var found = firewallFindings + doorFindings + backupFindings
+        var found = trialFindings + deviceFindings + firewallFindings + doorFindings + backupFindings
         if !isRoot {
             found.append(
                 Finding(.firewall, .note, "only root can check the firewall's rules", "Run: sudo swarmctl check"))
@@ -19,10 +19,12 @@ extension HostReadings {
     }
 
     public var passedChecks: [String] {
+        if case .failed = trial { return [] }
         var passed: [String] = []
         if ruleset != nil, firewallFindings.isEmpty { passed.append("this machine's firewall") }
         if let haproxy, proxyFindings.isEmpty { passed.append("haproxy \(haproxy)") }
         if let restic, backupFindings.isEmpty { passed.append("restic \(restic)") }
+        if trial == .passed { passed.append("a test container") }
         return passed
     }
 }

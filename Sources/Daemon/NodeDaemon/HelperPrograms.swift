@@ -8,5 +8,6 @@ public enum HelperPrograms {
     @MainActor public static func runIfAsked() async {
         NetworkProgram.runIfAsked { try SeccompProfile.networkFilter(isKeeper: $0) }
         if LeaseHelper.isAsked { await LeaseHelper.main() }
+        await TrialContainer.runIfAsked()
     }
 }

@@ -1,10 +1,12 @@
 import CArchive
 import Glibc
+import LinuxSystem
 import Primitives
 
 /// A copy of a layer may lack what only special options of `cp` and `rsync` keep: the attributes that hide deleted files,
 /// capabilities, hard links and numeric owners. So each layer records the inode of its tree, and is unpacked again
-/// from its blob if the tree has another one.
+/// from its blob if the tree has another one. In an unprivileged container, the attributes have another form and the
+/// owners depend on its ids, so the record has those too.
 extension LayerStore {
     private static let originName = "/origin"
     private static let recordBytes = 128
@@ -12,7 +14,8 @@ extension LayerStore {
     private static func inode(of path: String) throws(FileError) -> [UInt8] {
         var status = stat()
         guard stat(path, &status) == 0 else { throw FileError("stat", path) }
-        return Array("1 \(status.st_ino)\n".utf8)
+        let form = OuterNamespace.current.map { " userxattr \($0.users.count) \($0.groups.count)" } ?? ""
+        return Array("1 \(status.st_ino)\(form)\n".utf8)
     }
 
     /// Empty if the file is missing.
@@ -30,6 +33,7 @@ extension LayerStore {
         guard let present = try? Self.inode(of: layer + "/diff") else { return false }
         let recorded = Self.record(layer + Self.originName)
         if recorded.last == UInt8(ascii: "\n") { return recorded != present }
+        if OuterNamespace.current != nil { return true }
         try? Self.markOrigin(of: layer)
         return false
     }

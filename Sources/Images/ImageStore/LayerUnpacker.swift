@@ -45,7 +45,10 @@ struct LayerUnpacker {
         var unpacker = LayerUnpacker(mode: mode, root: folder)
         do {
             let tar = try LayerReader(source)
-            while let entry = try tar.next() { try unpacker.add(entry, from: tar) }
+            while var entry = try tar.next() {
+                entry.fitOwnerToNode()
+                try unpacker.add(entry, from: tar)
+            }
         }
         try unpacker.setFolderTimes()
         let (diffID, compression) = try source.finish()
@@ -98,7 +101,7 @@ struct LayerUnpacker {
             guard mode == .layer else { return }
             try addNode(entry, type: S_IFIFO, device: 0, in: clear(path, name), name)
         case .device(let type, let major, let minor):
-            guard mode == .layer else { return }
+            guard mode == .layer, !entry.isRefusedDevice else { return }
             try addNode(entry, type: type, device: image_makedev(major, minor), in: clear(path, name), name)
         case .unknown:
             throw Failure(.invalidArgument, "\(TreeWriter.name(entry.path)): a member of an unknown type")

@@ -22,7 +22,7 @@ struct FolderAttributes: Hashable {
         (owner, group, mode) = (status.st_uid, status.st_gid, status.st_mode & 0o7777)
         // Skip attributes of the host and of overlayfs, which are not part of the layer.
         for name in try FolderAttributes.names(of: folder) where !text(name).hasPrefix("trusted.") {
-            if text(name) == "security.selinux" { continue }
+            if text(name) == "security.selinux" || text(name).hasPrefix("user.overlay.") { continue }
             var value = [UInt8](repeating: 0, count: ImageStoreLimits.maximumXattrBytes)
             let count = fgetxattr(folder.descriptor, name, &value, value.count)
             if count >= 0 { xattrs[name] = Array(value.prefix(count)) }

@@ -1,5 +1,6 @@
 import CArchive
 import Glibc
+import LinuxSystem
 import Primitives
 
 /// Writes files under one open directory, and never outside it.
@@ -167,14 +168,14 @@ struct TreeWriter {
 
     /// Marks a directory as opaque for overlayfs, which hides its content in lower layers.
     static func makeOpaque(_ folder: OpenFile) throws(FileError) {
-        guard fsetxattr(folder.descriptor, "trusted.overlay.opaque", "y", 1, 0) == 0 else {
-            throw FileError("set trusted.overlay.opaque on", "a folder of the layer")
+        guard fsetxattr(folder.descriptor, MountTree.opaqueAttribute, "y", 1, 0) == 0 else {
+            throw FileError("set \(MountTree.opaqueAttribute) on", "a folder of the layer")
         }
     }
 
     static func isOpaque(_ folder: OpenFile) -> Bool {
         var value: UInt8 = 0
-        return fgetxattr(folder.descriptor, "trusted.overlay.opaque", &value, 1) == 1 && value == UInt8(ascii: "y")
+        return fgetxattr(folder.descriptor, MountTree.opaqueAttribute, &value, 1) == 1 && value == UInt8(ascii: "y")
     }
 
     static func name(_ path: [UInt8]) -> String { String(decoding: path, as: UTF8.self) }

@@ -105,6 +105,8 @@ struct DesiredState: Hashable, Sendable {
     /// Nil while a cluster member waits for its view: the rules stay as they are.
     var isolation: IngressIsolation?
     var egress = EgressFilter()
+    /// False for a single node without /dev/net/tun: TAPs carry only the traffic to other nodes.
+    var needsTAPs = true
 
     var locals: [LocalNetwork] { networks.compactMap(\.local) }
 }

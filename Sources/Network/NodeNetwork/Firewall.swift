@@ -59,12 +59,20 @@ public enum Firewall {
         return try result.get()
     }
 
+    /// The first free number in the thread's descriptor table.
+    private static let librarySocket: Int32 = 3
+
     // Use a new context for each call: its netlink socket stays in the namespace where it was opened.
     private static func runHere(_ commands: String, flags: UInt32) throws(Refusal) -> String {
         guard let context = nft_ctx_new(UInt32(NFT_CTX_DEFAULT)) else {
             throw Refusal(message: "opening nftables: \(Errno.current)")
         }
         defer { nft_ctx_free(context) }
+        // A transaction must fit into the send buffer, which older libraries enlarge only for the machine's root.
+        if OuterNamespace.current != nil {
+            var bytes = Int32.max
+            setsockopt(librarySocket, SOL_SOCKET, SO_SNDBUF, &bytes, socklen_t(MemoryLayout<Int32>.size))
+        }
         nft_ctx_output_set_flags(context, flags)
         nft_ctx_buffer_output(context)
         nft_ctx_buffer_error(context)

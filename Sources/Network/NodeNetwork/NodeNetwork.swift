@@ -262,6 +262,7 @@ public actor NodeNetwork {
             for index in state.networks.indices { state.networks[index].isInternal = true }
         }
         state.departing = lingering.links
+        state.needsTAPs = part?.view?.peers.isEmpty == false || TAPDevice.isAvailable
         state.egress = EgressFilter(state.endpoints, tasks: tasks, view: part?.view)
         state.isolation = IngressIsolation()
         if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }

@@ -63,7 +63,7 @@ enum Reconciler {
             guard let vni = network.vni, let tap = network.tap else { continue }
             if let link = links[tap], observed.openTAPs.contains(vni) {
                 steps += difference(link, mtu: network.mtu, master: bridge.index)
-            } else {
+            } else if desired.needsTAPs {
                 steps.append(.openTAP(vni: vni, name: tap, mtu: network.mtu))
             }
         }

@@ -52,7 +52,8 @@ struct ArchiveUnpacking {
                 if let owner = options.owner { (entry.owner, entry.group) = (owner.user, owner.group) }
                 // A client's own ids may be beyond the range, and are no reason to fail.
                 if let ids = view.ids { entry.translateIDs { (try? ids.outer($0)) ?? ids.root } }
-                try add(entry, from: tar)
+                entry.fitOwnerToNode()
+                if !entry.isRefusedDevice { try add(entry, from: tar) }
             } catch let error as Errno { throw FileProblem(path: target + entry.path, error: error) }
         }
         for (path, time) in folderTimes.sorted {

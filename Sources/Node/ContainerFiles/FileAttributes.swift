@@ -28,7 +28,7 @@ enum FileAttributes {
     }
 
     static func isOpaque(_ folder: borrowing OwnedDescriptor) throws(Errno) -> Bool {
-        try value(of: "trusted.overlay.opaque", folder) == [UInt8(ascii: "y")]
+        try value(of: MountTree.opaqueAttribute, folder) == [UInt8(ascii: "y")]
     }
 
     /// Nil if the file has no such attribute.

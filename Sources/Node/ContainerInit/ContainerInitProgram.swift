@@ -28,6 +28,7 @@ public enum ContainerInitProgram {
 
     private static func monitor() -> Int32 {
         let control = MessageSocket(OwnedDescriptor(adopting: controlDescriptor))
+        OuterNamespace.load()
         let monitor: Monitor
         do throws(LaunchFailure) {
             try during("detach") { () throws(Errno) in

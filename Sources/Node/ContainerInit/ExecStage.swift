@@ -44,10 +44,7 @@ enum ExecStage {
     private static func enter(
         _ configuration: LaunchConfiguration, _ target: borrowing OwnedDescriptor
     ) throws(LaunchFailure) {
-        let adjustment = configuration.process.outOfMemoryScoreAdjustment
-        try during("oom_score_adj", "\(adjustment)") { () throws(Errno) in
-            try File.writeValue("/proc/self/oom_score_adj", "\(adjustment)")
-        }
+        try configuration.process.applyOutOfMemoryScore()
         try AppArmorChange.atExec(configuration.appArmorProfile)
         for folder in configuration.cgroups.legacy { try GroupEntry.enter(legacy: folder.value) }
         try during("setns") { () throws(Errno) in

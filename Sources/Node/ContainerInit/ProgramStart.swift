@@ -2,6 +2,19 @@ import Glibc
 import LaunchProtocol
 import LinuxSystem
 
+extension ProcessConfiguration {
+    /// Call while the host's /proc is mounted.
+    func applyOutOfMemoryScore() throws(LaunchFailure) {
+        let score = "\(outOfMemoryScoreAdjustment)"
+        try during("oom_score_adj", score) { () throws(Errno) in
+            do throws(Errno) { try File.writeValue("/proc/self/oom_score_adj", score) } catch {
+                // The host of an unprivileged container sets the lowest score, which may be above 0.
+                guard error == .accessDenied, OuterNamespace.current != nil else { throw error }
+            }
+        }
+    }
+}
+
 /// The last steps before exec, shared by the main program and execs.
 struct ProgramStart {
     var process: ProcessConfiguration
@@ -19,6 +32,14 @@ struct ProgramStart {
     /// privilege comes before the one that drops it.
     func confine() throws(LaunchFailure) {
         let user = try UserDatabase.ofCurrentRoot().resolve(process.user, additionalGroups: process.groups)
+        if let outer = OuterNamespace.current,
+            let id = outer.users.contains(user.user)
+                ? ([user.group] + user.groups).first(where: { !outer.groups.contains($0) }) : user.user
+        {
+            throw LaunchFailure(
+                stage: "user", subject: process.user, errno: EINVAL,
+                reason: "there is no id \(id): \(outer.obstacle); choose a lower one, or add it to the host's lxc.idmap")
+        }
         let (owner, group) = (try ids.outer(user.user, of: "user"), try ids.outer(user.group, of: "group"))
         // A program may open /dev/stdout, a link to its pipe, only if it owns the pipe.
         // A failure here breaks only that, so it is ignored.

@@ -109,10 +109,7 @@ struct Stage: ~Copyable {
     private func prepare(sharingMemoryWith owner: SharedDescriptor?) throws(LaunchFailure) {
         umask(0)
         try enterCgroups()
-        let adjustment = configuration.process.outOfMemoryScoreAdjustment
-        try during("oom_score_adj", "\(adjustment)") { () throws(Errno) in
-            try File.writeValue("/proc/self/oom_score_adj", "\(adjustment)")
-        }
+        try configuration.process.applyOutOfMemoryScore()
         try AppArmorChange.atExec(configuration.appArmorProfile)
         let root = try StageMounts(configuration, sharedMemoryOwner: owner, ids: users?.range).build()
         try identify()

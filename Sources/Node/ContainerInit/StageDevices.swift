@@ -29,7 +29,7 @@ enum StageDevices {
         let wanted = Set(devices.map(\.path))
         for (path, var node) in usual where !wanted.contains(path) {
             if let ids { (node.user, node.group) = (ids.root, ids.root) }
-            try during("mknod", path) { () throws(Errno) in try root.createDevice(path, node) }
+            try during("mknod", path) { () throws(Errno) in try place(node, at: path, root) }
         }
         // A directory and a device in it may both be requested: the first device for a path wins.
         var made: Set<[Substring]> = []
@@ -51,11 +51,41 @@ enum StageDevices {
             device.isBlock ? .block : .character, device.major, device.minor, mode: device.mode, user: device.user,
             group: device.group)
         do throws(Errno) {
-            try root.createDevice(device.path, node)
+            try place(node, at: device.path, root)
         } catch .exists {
             // A node outside /dev remains from the container's previous start.
             let found = try DeviceNode(try root.open(device.path, File.pathOnly | O_NOFOLLOW))
-            guard (found.kind, found.major, found.minor) == (node.kind, node.major, node.minor) else { throw .exists }
+            guard found.isSameDevice(as: node) else { throw .exists }
         }
+    }
+
+    /// A node in an unprivileged container cannot create devices, and binds its own.
+    private static func place(_ node: DeviceNode, at path: String, _ root: borrowing AnchoredFolder) throws(Errno) {
+        if OuterNamespace.current == nil { return try root.createDevice(path, node) }
+        guard let source = find(node, at: path.hasPrefix("/dev/") ? path : "/dev") ?? find(node, at: "/dev") else {
+            throw .noDevice
+        }
+        let mount = try DetachedMount(copyOf: source.descriptor, isRecursive: false)
+        // The device stays writable, but the container cannot change the owner and mode that the node sees.
+        try mount.set(DetachedMount.Attributes.readOnly, isRecursive: false)
+        try mount.attach(to: try root.createFile(path))
+    }
+
+    /// Searches a tree of the node. It skips hidden directories, in which LXC mounts proc and sysfs.
+    private static func find(_ node: DeviceNode, at path: String) -> SharedDescriptor? {
+        guard let file = try? SharedDescriptor(File.open(path, File.pathOnly | O_NOFOLLOW)) else { return nil }
+        if let found = try? DeviceNode(file.descriptor) { return found.isSameDevice(as: node) ? file : nil }
+        var status = stat()
+        guard fstat(file.descriptor.number, &status) == 0, status.st_mode & S_IFMT == S_IFDIR else { return nil }
+        for name in (try? File.names(in: path)) ?? [] where !name.hasPrefix(".") && name != "shm" {
+            if let found = find(node, at: "\(path)/\(name)") { return found }
+        }
+        return nil
+    }
+}
+
+extension DeviceNode {
+    fileprivate func isSameDevice(as other: DeviceNode) -> Bool {
+        (kind, major, minor) == (other.kind, other.major, other.minor)
     }
 }

@@ -139,7 +139,7 @@ struct StageMounts {
         let closed: DetachedMount.Attributes = [.noSetUserID, .noDevices, .noExecution]
         try mount(
             "tmpfs", at: "/dev", [("source", "tmpfs"), ("mode", "755"), ("size", "65536k")], [.noSetUserID], root)
-        let terminals = try ids.outer(5, of: "/dev/pts")
+        let terminals = try ids.outer(OuterNamespace.current?.groups.clamp(5) ?? 5, of: "/dev/pts")
         try mount(
             "devpts", at: "/dev/pts",
             [

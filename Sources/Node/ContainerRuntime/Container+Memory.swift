@@ -41,7 +41,7 @@ extension Container {
         return found ?? false
     }
 
-    private static func outOfMemoryScore(of pid: Int32) -> Int32? {
+    static func outOfMemoryScore(of pid: Int32) -> Int32? {
         (try? File.readText("/proc/\(pid)/oom_score_adj")).flatMap { Int32($0.dropLast()) }
     }
 }

@@ -41,6 +41,7 @@ public final class ContainerRuntime: Sendable {
 
     /// Throws if the node has no cgroups or `container-init` is missing.
     public init(_ settings: RuntimeSettings, appArmor: AppArmor = AppArmor()) throws {
+        OuterNamespace.load()
         self.appArmor = appArmor
         self.settings = settings
         layout = try ContainerRuntime.attempt("find the cgroup mounts") { () throws(Errno) in
@@ -107,6 +108,9 @@ public final class ContainerRuntime: Sendable {
         // `launch` may contain secrets: they stay in memory here and in the supervisor, and never reach a disk.
         let launch = LaunchConfiguration(configuration, paths: paths)
         try check(launch)
+        if configuration.hasUserNamespace, let outer = OuterNamespace.current {
+            throw LaunchFailure(userNamespace: outer.obstacle)
+        }
         guard keepsContent || !File.exists(paths.stateFolder) else {
             throw Failure(.alreadyExists, "container \(configuration.id) exists already in \(paths.stateFolder)")
         }
@@ -219,7 +223,12 @@ public final class ContainerRuntime: Sendable {
             try paths.supervisors.create()
             try paths.cgroup.create()
             try paths.cgroup.apply(configuration.limits)
-            try paths.cgroup.restrictDevices(to: configuration.deviceRules)
+            do throws(Cgroup.Failure) {
+                try paths.cgroup.restrictDevices(to: configuration.deviceRules + configuration.tunRules)
+            } catch {
+                // The host restricts the devices of an unprivileged container, and nothing in it can create one.
+                if OuterNamespace.current == nil { throw error }
+            }
         } catch {
             throw ContainerRuntime.failure("limit container \(paths.id)", error)
         }

@@ -31,7 +31,7 @@ extension LaunchConfiguration {
         rootIsTransient = container.isTransient
         mounts = container.mounts + LaunchConfiguration.ownFiles(container, paths)
         files = container.files
-        devices = container.devices
+        devices = container.devices + container.tunDevices
         hostname = container.hostname
         domainName = container.domainName
         sysctls = LaunchConfiguration.parameters(of: container)
@@ -54,6 +54,7 @@ extension LaunchConfiguration {
             path: container.keepsLog ? paths.logPath : LogConfiguration.nowhere,
             maximumBytes: container.logMaximumBytes,
             maximumFiles: container.logMaximumFiles)
+        if let outer = OuterNamespace.current { fit(into: outer) }
     }
 
     /// Omits the default network sysctls if the container shares another network namespace.

@@ -38,6 +38,7 @@ public enum MountTree {
 
     /// - Parameter options: names directories by this process's descriptor numbers.
     private static func mountOverlay(at target: String, _ options: String, flags: UInt) throws(Errno) {
+        let options = OuterNamespace.current == nil ? options : options + ",userxattr"
         guard options.utf8.count < optionBytesMax else { throw .nameTooLong }
         let place = try File.open(target, File.pathOnly | O_DIRECTORY)
         try CurrentProcess.withOwnFolder("/proc/self/fd") { () throws(Errno) in
@@ -50,7 +51,10 @@ public enum MountTree {
 
     /// Overrides the kernel's build defaults. Changed files and directories are copied up whole, so the upper directory
     /// can be read without the layers and is not tied to those that it was first mounted with.
-    private static let wholeFiles = ",redirect_dir=off,metacopy=off,index=off"
+    /// `userxattr` implies the first two options, and some kernels refuse them together with it.
+    private static var wholeFiles: String {
+        (OuterNamespace.current == nil ? ",redirect_dir=off,metacopy=off" : "") + ",index=off"
+    }
 
     /// Makes files in EROFS layers report the same device as all others; otherwise `find -xdev` and `tar
     /// --one-file-system` would skip them. If all layers are directories, the kernel does this by itself.

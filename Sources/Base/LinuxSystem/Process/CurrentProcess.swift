@@ -145,7 +145,9 @@ public enum CurrentProcess {
         user: UInt32, group: UInt32, groups: [UInt32], capabilities: Capabilities
     ) throws(Errno) {
         try checked(clinux_prctl(keepCapabilities, 1, 0, 0, 0))
-        try checked(clinux_setgroups(groups, groups.count))
+        do throws(Errno) { try checked(clinux_setgroups(groups, groups.count)) } catch {
+            guard OuterNamespace.current?.hasFixedGroups == true else { throw error }
+        }
         try checked(clinux_setresgid(group))
         try checked(clinux_setresuid(user))
         try checked(clinux_capset(capabilities.rawValue, capabilities.rawValue, 0))

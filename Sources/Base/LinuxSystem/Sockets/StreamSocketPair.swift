@@ -16,10 +16,11 @@ public struct StreamSocketPair: ~Copyable {
 }
 
 extension OwnedDescriptor {
-    /// Sets the send buffer size, which includes unread bytes, even beyond the system limit. Requires root.
+    /// Sets the send buffer size, which includes unread bytes, beyond the system limit for the machine's root.
     public func makeRoom(forBytes count: Int) throws(Errno) {
         var value = Int32(clamping: count)
-        try checked(
-            setsockopt(number, SOL_SOCKET, SO_SNDBUFFORCE, &value, socklen_t(MemoryLayout<Int32>.size)))
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        if setsockopt(number, SOL_SOCKET, SO_SNDBUFFORCE, &value, size) == 0 { return }
+        try checked(setsockopt(number, SOL_SOCKET, SO_SNDBUF, &value, size))
     }
 }

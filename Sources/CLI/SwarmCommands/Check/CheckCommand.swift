@@ -21,7 +21,7 @@ struct CheckCommand: AsyncParsableCommand {
         commandName: "check", abstract: "Find problems of this machine and show how to solve them",
         discussion: """
             Checks the kernel, cgroups, ports, firewall, disk, clock, limits and more. It does not need the daemon. Run it as \
-            root to check the firewall's rules too, and to see which programs occupy ports.
+            root to also start a test container, check the firewall's rules, and see which programs occupy ports.
 
             With --security, it asks a manager instead, as an administrator. It lists published ports, privileged services, \
             mounted sockets, tokens and keys that never expire, and protections that are off.
@@ -72,7 +72,7 @@ struct CheckCommand: AsyncParsableCommand {
             for line in CheckCommand.lines(findings) { Console.line(line) }
             if !host.isRoot {
                 Console.error(
-                    "Some checks were skipped: run this as root to check other programs' ports and the firewall.")
+                    "Some checks were skipped: run this as root to check containers, other programs' ports and the firewall.")
             }
         }
         let isBad = findings.contains { $0.severity == .problem || strict && $0.severity == .warning }

@@ -20,6 +20,9 @@ struct HostReader {
         let programs = HostReader.programs()
         host.engines = Set(HostReadings.OtherEngine.allCases.filter { programs.contains($0.rawValue) })
         host.clock = HostReadings.Clock(time: Clock.wallTime, keeper: HostReader.keeper(ofClock: programs))
+        // A container has the clock and the modules of its host.
+        if host.container != nil { (host.clock.keeper, host.hasLostModules) = (.somebody, false) }
+        if host.isRoot { host.trial = HostReader.trial(in: nearestFolder) }
         host.rootEnd = HostReader.end(ofRoots: HostReader.text(stateFolder + "/identity/roots.pem"))
         if let disk = disk() { host.disk = disk }
         for name in HostReader.settings { host.settings[name] = HostReader.setting(name) }
@@ -53,12 +56,12 @@ struct HostReader {
                     !known.contains(part.rawValue) && !File.exists("/sys/module/\(part.rawValue)")
                 }
         }
-        host.hasTUNDevice = File.exists("/dev/net/tun")
+        host.hasTUNDevice = HostReader.hasTUNDevice(isRoot: host.isRoot)
         host.cgroups = HostReader.cgroups()
         let hasParser = ["/usr/sbin", "/sbin", "/usr/bin"].contains { File.exists($0 + "/apparmor_parser") }
         host.appArmor = !File.exists("/sys/kernel/security/apparmor") ? .off : hasParser ? .usable : .withoutParser
         let container = HostReader.text("/run/systemd/container").trimmed
-        host.container = container.isEmpty ? nil : container
+        host.container = container.isEmpty ? OuterNamespace.current.map { _ in "unprivileged" } : container
         let source = try? File.open("/dev/random", O_RDONLY | O_NONBLOCK)
         host.hasRandomNumbers = (try? source?.read(upTo: 1))?.isEmpty == false
         host.entropyBits = Int(HostReader.setting("kernel.random.entropy_avail") ?? 256)
@@ -115,15 +118,21 @@ struct HostReader {
         return roots.map { Timestamp(nanoseconds: 0) + .seconds(Int64($0.notValidAfter)) }.max()
     }
 
-    /// The file system that holds the state directory, or would hold it.
-    private func disk() -> HostReadings.Disk? {
-        var folder = stateFolder
+    /// The state directory, or its nearest parent that exists.
+    private var nearestFolder: String {
+        var folder = stateFolder.hasPrefix("/") ? stateFolder : FileManager.default.currentDirectoryPath + "/" + stateFolder
         while !File.isDirectory(folder), folder.count > 1 {
             folder = String(
                 folder.prefix(upTo: folder.dropLast().lastIndex(of: "/").map(folder.index(after:)) ?? folder.startIndex)
             )
         }
-        guard folder.hasPrefix("/"), let room = try? DiskRoom(at: folder) else { return nil }
+        return folder
+    }
+
+    /// The file system that holds the state directory, or would hold it.
+    private func disk() -> HostReadings.Disk? {
+        let folder = nearestFolder
+        guard stateFolder.hasPrefix("/"), let room = try? DiskRoom(at: folder) else { return nil }
         let mounts = ((try? MountInfo.ofProcess("self")) ?? []).filter { mount in
             folder == mount.mountPoint || folder.hasPrefix(mount.mountPoint == "/" ? "/" : mount.mountPoint + "/")
         }

@@ -1,9 +1,12 @@
 import CLinux
 import Glibc
+import LinuxSystem
 public import Primitives
 
 /// Opening the TAP interfaces that a `Dataplane` serves.
 public enum TAPDevice {
+    static var isAvailable: Bool { (try? File.open("/dev/net/tun", O_RDWR).close()) != nil }
+
     /// Opens or creates an interface in the calling thread's network namespace, with the flags the data path needs.
     ///
     /// The caller owns the descriptor.
@@ -21,7 +24,8 @@ public enum TAPDevice {
             let cause = Dataplane.failure("opening TAP interface \(name) through /dev/net/tun", descriptor).message
             throw Failure(
                 .unavailable,
-                "\(cause): run `modprobe tun` on this node, or if it is a container, let its host pass that device in")
+                "\(cause): run `modprobe tun` on this node, or if it is a container, let its host pass that device in "
+                    + "(on Proxmox: pct set ID --dev0 /dev/net/tun)")
         }
         guard descriptor >= 0 else { throw Dataplane.failure("opening TAP interface \(name)", descriptor) }
         let status = overlay_tap_persist(descriptor, persistent ? 1 : 0)

@@ -7,7 +7,7 @@ import Primitives
 /// Devices of this machine for a container.
 enum HostDevices {
     /// Entries of /dev that each container has its own copy of, or must not see.
-    private static let leftOut: Set<String> = ["console", "fd", "mqueue", "pts", "ptmx", "shm"]
+    private static let leftOut: Set<String> = [".lxc", "console", "fd", "mqueue", "pts", "ptmx", "shm"]
 
     /// All of /dev, for a privileged container.
     static func all() -> [LaunchDevice] { devices(below: "/dev", at: "/dev") }

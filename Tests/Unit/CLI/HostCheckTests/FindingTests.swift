@@ -32,6 +32,8 @@ import Testing
             ("warning cgroups", { $0.cgroups = .version1(controllers: ["cpu", "pids"]) }),
             ("note apparmor", { $0.appArmor = .off }), ("warning apparmor", { $0.appArmor = .withoutParser }),
             ("warning container", { $0.container = "lxc" }),
+            ("problem container", { ($0.container, $0.trial) = ("lxc", .failed(reason: "mount /proc")) }),
+            ("note container", { $0.trial = .undecided(reason: "no answer") }),
             ("problem randomness", { $0.hasRandomNumbers = false }),
             ("problem ports", { $0.sockets = [.init(.tcp, 2377, program: "dockerd")] }),
             ("problem ports", { $0.sockets = [.init(.udp, 4789, program: nil)] }),

@@ -42,7 +42,13 @@ enum LocalMounts {
         do throws(Errno) {
             // The kernel needs separate calls for a read-only bind and for propagation.
             if arguments.flags.isSuperset(of: [.bind, .readOnly]) {
-                try MountTree.add(nil, at: target, fileSystem: nil, arguments.flags.union(.remount), data: "")
+                var (flags, status) = (arguments.flags.union(.remount), statvfs())
+                // The host of an unprivileged container locks these flags, which statvfs(3) has in the same bits.
+                if OuterNamespace.current != nil, statvfs(target, &status) == 0 {
+                    let present = MountFlags(rawValue: UInt(status.f_flag))
+                    flags.formUnion(present.intersection([.noSetUserID, .noDevices, .noExecution]))
+                }
+                try MountTree.add(nil, at: target, fileSystem: nil, flags, data: "")
             }
             if let propagation = arguments.propagation {
                 try MountTree.add(nil, at: target, fileSystem: nil, propagation, data: "")
@@ -80,6 +86,9 @@ enum LocalMounts {
 
     /// The likely cause of a failed mount, to append to the kernel's answer; empty if none is known.
     static func advice(_ error: Errno, _ arguments: MountArguments) -> String {
+        if error == .operationNotPermitted, OuterNamespace.current != nil {
+            return ": this node is in an unprivileged container: mount it on the host, pass it in, and bind that folder"
+        }
         if arguments.isNFS || arguments.isCIFS, let cause = shareAdvice(error, arguments) { return ": \(cause)" }
         return switch error {
         case .noDevice:
