@@ -104,6 +104,8 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("package/lifecycle", f"{PACKAGE} lifecycle", 1100, ("package-deps",)),
         Piece("package/reboot", f"{PACKAGE} reboot", 600, ("package-deps",)),
         Piece("package/installations", f"{PACKAGE} installations", 700, ("package-deps",)),
+        Piece("package/lxc", f"{PACKAGE} lxc", 900, ("package-deps",)),
+        Piece("package/lxc-shop", f"{PACKAGE} lxc-shop", 1200, ("package-deps", "client-deps")),
         Piece("storage", "STORAGE_TIMEOUT_SECONDS=2400 Tests/machines/storage/storage.sh", 800, ("storage-deps",)),
         Piece("power", "Tests/machines/power/power.sh", 600, ("bench-deps",)),
         Piece("runtimes", runtimes, 300, ("bench-deps",), frozenset({"runtime-bench"})),

@@ -8,6 +8,7 @@ cd /checks || exit
 . ./support.sh
 . ./installations.sh
 . ./reboot.sh
+. ./lxc.sh
 . ./cloud-init.sh
 words=/var/lib/swarm/volumes/s_last-words/_data
 
@@ -178,6 +179,8 @@ if [ "$scenario" = reboot ]; then
     fi
     after_reboot
 fi
+[ "$scenario" != lxc ] || node_in_lxc
+[ "$scenario" != lxc-shop ] || shop_in_lxc
 [ "$scenario" != cloud-init ] || joins_by_cloud_init
 if [ "$scenario" = all ] || [ "$scenario" = installations ]; then
     own_installation

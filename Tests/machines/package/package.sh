@@ -1,6 +1,6 @@
 #!/bin/bash
 # package.sh [SCENARIO]: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU
-# in software, as KVM is not always available) and runs Tests/machines/package/checks.sh there. The scenarios, by default all but the last two:
+# in software, as KVM is not always available) and runs Tests/machines/package/checks.sh there. The scenarios, by default all but the last four:
 #   files          the contents of package and archive, without a machine
 #   release        a signed release, which apt verifies; without a machine
 #   first-boot     the user data of `swarmctl token --format`, run against a lab; without a machine
@@ -8,6 +8,8 @@
 #   installations  the package alongside `make install` and a handwritten unit
 #   reboot         the order in which an application and its database stop and start
 #   cloud-init     Debian's cloud-init installs the package, and joins a lab
+#   lxc            a node in an unprivileged container of Debian's LXC, alone and with a second node
+#   lxc-shop       the shop in that container
 # DEBIAN_SUITE=trixie boots Debian 13, on the kernel of this machine's Debian.
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
@@ -18,6 +20,7 @@ scenario=${1:-all}
 suite=${DEBIAN_SUITE:-bookworm}
 work=.build/package/$suite
 [ "$scenario" != cloud-init ] || work+=-cloud-init
+[[ $scenario != lxc* ]] || work+=-lxc
 kernel=.build/cgroup2/kernel
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 # Added to a minimal Debian: init, networking, and the package's dependencies, so that the machine needs no internet.
@@ -29,6 +32,7 @@ packages+=,apparmor,git,haproxy,openssh-client,restic
 packages+=,needrestart
 # debootstrap does not resolve the virtual packages that python3-cffi-backend provides.
 [ "$scenario" != cloud-init ] || packages+=,cloud-init,python3-cffi-backend
+[[ $scenario != lxc* ]] || packages+=,lxc,lxcfs,uidmap
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
 fail() {
@@ -39,9 +43,9 @@ fail() {
 
 case $scenario in
 all | lifecycle | reboot) boots="1 2" ;;
-installations | cloud-init) boots=1 ;;
+installations | lxc | lxc-shop | cloud-init) boots=1 ;;
 files | release | first-boot) boots= ;;
-*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot cloud-init" ;;
+*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot lxc lxc-shop cloud-init" ;;
 esac
 [ "$(id -u)" = 0 ] || fail "only root can make the machine's files"
 [ "$(uname -m)" = x86_64 ] || fail "the virtual machine runs programs for x86_64, this machine's are for $(uname -m)"
@@ -110,7 +114,8 @@ printf '%s\n' "auto lo eth0" "iface lo inet loopback" "iface eth0 inet static" "
     >$work/tree/etc/network/interfaces
 install -m 644 Tests/machines/package/checks.service $work/tree/etc/systemd/system/
 ln -sf ../checks.service $work/tree/etc/systemd/system/multi-user.target.wants/
-mkfs.ext4 -q -d $work/tree $work/disk 4G
+[[ $scenario != lxc* ]] || Tests/machines/package/lxc-disk.sh $work/tree "$programs" "$scenario"
+mkfs.ext4 -q -d $work/tree $work/disk 8G
 
 # --- what it starts with -------------------------------------------------------------------------------------------
 
@@ -119,7 +124,7 @@ mkdir -p $start/{bin,checks}
 cp -r $kernel/lib $start/
 cp "$(command -v busybox)" $start/bin/busybox
 install -m 755 Tests/machines/package/init $start/init
-install -m 644 Tests/machines/package/{checks,support,installations,reboot,cloud-init}.sh Tests/machines/package/{stack,order}.yml $start/checks/
+install -m 644 Tests/machines/package/{checks,support,installations,reboot,lxc,cloud-init}.sh Tests/machines/package/{stack,order}.yml $start/checks/
 echo "$scenario" >$start/checks/scenario
 mkdir $start/checks/source
 cp -r deploy $start/checks/source/
