@@ -1,7 +1,7 @@
 public import Access
 public import ClusterModel
 public import ClusterState
-import DockerSchema
+package import DockerSchema
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
@@ -26,18 +26,18 @@ public struct EngineAPI: Sendable {
     let networks: any NetworkPort
     let remote: (any RemoteContainerPort)?
     let builds: any BuildPort
-    /// Set by the daemon after initialization, because the BuildKit server itself needs this API to push.
-    public var buildKit: (any BuildKitPort)?
-    /// Set by the daemon. If nil, a manager knows of other nodes' volumes only what is stored.
-    public var clusterVolumes: (any ClusterVolumePort)?
-    /// Set by the daemon. If nil, the routes of backups answer that they are not supported.
-    public var backups: (any BackupPort)?
-    public var kitRestore: (any KitRestorePort)?
-    /// Set by the daemon. If nil, every request to a receiver fails.
-    public var notifications: (any NotificationPort)?
+    /// The daemon runs it.
+    public private(set) var buildKit: (any BuildKitPort)?
+    /// If nil, a manager knows of other nodes' volumes only what is stored.
+    let clusterVolumes: (any ClusterVolumePort)?
+    /// If nil, the routes of backups answer that they are not supported.
+    let backups: (any BackupPort)?
+    let kitRestore: (any KitRestorePort)?
+    /// If nil, every request to a receiver fails.
+    let notifications: (any NotificationPort)?
     let metrics: (any MetricsPort)?
     /// The daemon runs it.
-    public var curves: CurveRecorder
+    public let curves: CurveRecorder
     let registry: any RegistryPort
     let uploads = RegistryUploads()
     let requests = RequestFigures()
@@ -68,12 +68,16 @@ public struct EngineAPI: Sendable {
     /// - Parameters:
     ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
     ///   - metrics: if nil, `GET /metrics` reports only containers and requests.
+    ///   - buildKit: makes the BuildKit server, which pushes through the API that it gets.
     ///   - check: runs after the built-in checks of names and amounts.
     public init(
         cluster: any ClusterPort, images: any ImagePort, volumes: any VolumePort, node: any NodePort,
         containers: any ContainerPort, files: any ContainerFilePort, networks: any NetworkPort,
         remote: (any RemoteContainerPort)? = nil, builds: any BuildPort, metrics: (any MetricsPort)? = nil,
-        registry: any RegistryPort, endContainers: @escaping MachineEnd,
+        registry: any RegistryPort, clusterVolumes: (any ClusterVolumePort)? = nil, backups: (any BackupPort)? = nil,
+        kitRestore: (any KitRestorePort)? = nil, notifications: (any NotificationPort)? = nil,
+        curves: CurveRecorder? = nil, buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
+        endContainers: @escaping MachineEnd,
         check: @escaping ServiceCheck = { _, _ in [] }
     ) {
         self.cluster = cluster
@@ -89,10 +93,15 @@ public struct EngineAPI: Sendable {
         self.remote = remote
         self.builds = builds
         self.metrics = metrics
-        curves = CurveRecorder(containers: containers, metrics: metrics)
+        self.curves = curves ?? CurveRecorder(containers: containers, metrics: metrics)
         self.registry = registry
         self.check = check
         self.endContainers = endContainers
+        self.clusterVolumes = clusterVolumes
+        self.backups = backups
+        self.kitRestore = kitRestore
+        self.notifications = notifications
+        self.buildKit = buildKit(self)
     }
 
     /// A copy for one caller's connections. It shares all caches and bookkeeping with this one.
@@ -120,7 +129,7 @@ public struct EngineAPI: Sendable {
     /// - Parameter picksName: also retry if a name is taken, because `change` picks a free one for its new object.
     /// - Returns: the new version of the changed objects; nil if there was nothing to change.
     @discardableResult
-    func write(
+    package func write(
         picksName: Bool = false, _ change: (ClusterTables) async throws -> [Change]
     ) async throws -> Docker.ObjectVersion? {
         var attempt = 1

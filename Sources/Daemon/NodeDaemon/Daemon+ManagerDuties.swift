@@ -33,12 +33,15 @@ extension Daemon {
                 let history = HistoryRecorder(
                     cluster: api.cluster, log: log, isLeader: { manager.isLeader },
                     lastLines: { try await api.cluster.lastLines(of: $0) })
+                let (chores, collects) = (LeaderChores(of: manager, api, self), settings.collects)
                 await withTaskGroup(of: Void.self) { group in
                     group.addTask {
                         await manager.observingAsLeader(
                             { changes, _ in history.observe(changes) }, during: { await history.run() })
                     }
-                    group.addTask { await api.finishRecovery { manager.isLeader } }
+                    group.addTask { await chores.recover() }
+                    group.addTask { await chores.checkRepositories() }
+                    if collects { group.addTask { await chores.collectPayloads() } }
                     group.addTask {
                         await manager.observingSources({ keeper.ring() }, during: { await keeper.run() })
                     }

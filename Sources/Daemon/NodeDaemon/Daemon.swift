@@ -82,7 +82,15 @@ public actor Daemon {
             containers: machine.allContainers, files: machine.containerFiles, networks: machine.networks,
             remote: RemoteContainers(daemon: self, own: machine.allContainers), builds: machine.builds,
             metrics: MetricsAdapter(daemon: self, node: machine, state: settings.state),
-            registry: RegistryAdapter(images: machine.images),
+            registry: RegistryAdapter(images: machine.images), clusterVolumes: ClusterVolumeAdapter(daemon: self),
+            backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
+            notifications: NotificationSender(),
+            buildKit: { api in
+                BuildKitServer(
+                    builds: machine.builds, images: machine.images, networks: machine.networks,
+                    folder: "\(settings.run)/builder"
+                ) { try await api.push($0, progress: $1) }
+            },
             endContainers: { [self] in try await endContainers() },
             check: { spec, tables in
                 let existing = tables.service(named: spec.name)
@@ -97,16 +105,7 @@ public actor Daemon {
                     + tables.warningsOfPlacement(updating: existing, to: spec)
                     + tables.warningsOfMajority(updating: existing, to: spec)
             })
-        let buildKit = BuildKitServer(
-            builds: machine.builds, images: machine.images, networks: machine.networks,
-            folder: "\(settings.run)/builder"
-        ) { [api] in try await api.push($0, progress: $1) }
-        api.buildKit = buildKit
-        api.kitRestore = KitRestoreAdapter(daemon: self)
-        api.clusterVolumes = ClusterVolumeAdapter(daemon: self)
-        api.backups = BackupAdapter(daemon: self)
         let saver = stateSaver
-        api.notifications = NotificationSender()
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewMounts(ofSocket: socket.path)
@@ -125,14 +124,10 @@ public actor Daemon {
                 group.addTask { try await users.run() }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await forViewers.run() }
-                group.addTask { try await buildKit.run() }
+                if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }
                 group.addTask { [self] in await followAddress() }
                 group.addTask { [api] in try await api.curves.run() }
                 group.addTask { try await collector.run() }
-                if settings.collects {
-                    group.addTask { [api, log] in try await api.collectPayloads { log.warning("\($0)") } }
-                }
-                group.addTask { [api] in try await api.checkRepositories() }
                 group.addTask { try await saver.run() }
                 group.addTask { [self, api] in try await runManagerDuties(api) }
                 if let webhooks = settings.webhooks { group.addTask { [self, api] in try await serve(webhooks, api) } }

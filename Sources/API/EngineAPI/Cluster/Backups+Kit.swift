@@ -5,6 +5,7 @@ import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Recovering
 
 /// A recovery kit begins in two steps, between which the client writes its file.
 extension BackupRequests {
@@ -96,32 +97,7 @@ extension BackupRequests {
     }
 
     private static func cluster(of tables: ClusterTables, with file: KitFile) throws -> Cluster {
-        if let refusal = StoredFeature.refusal(of: [.recoveryKit], in: tables) { throw refusal }
-        try tables.refuseInDrill("has no recovery kit of its own")
-        guard file.Cluster == tables.cluster?.id.description else {
-            throw Failure(
-                .conflict,
-                "the file is the kit of another cluster, which `swarmctl restore --kit` brings back: name another file")
-        }
-        _ = try cluster(of: tables, with: file.stateRepository)
-        var (stored, kit) = (try cluster(of: tables, with: file.repository), try file.kit())
-        if let own = kit.stateRepository, stored.repository(at: own.name) != nil {
-            throw Failure(
-                .invalidArgument,
-                "workers can reach \(own.name), as it is for volumes: name another one with --state-to")
-        }
-        if var present = stored.kit {
-            guard present.id == kit.id, present.key == kit.key, present.places == kit.places else {
-                throw Failure(
-                    .conflict,
-                    "the cluster has another recovery kit, for \(present.places): to replace it, run "
-                        + "`swarmctl kit disable` first")
-            }
-            present.stateRepository = kit.stateRepository
-            kit = present
-        }
-        stored.kit = kit
-        return stored
+        try tables.clusterAdding(file.kit(), with: file.repository, madeFor: file.Cluster)
     }
 
     func endKit() async throws -> Response {
@@ -149,17 +125,5 @@ extension BackupRequests {
             }
             return line
         }
-    }
-}
-
-extension RecoveryKit {
-    fileprivate var places: String { repository + (stateRepository.map { " and \($0.name)" } ?? "") }
-}
-
-extension ClusterTables {
-    /// - Parameter omission: continues "a drill, which".
-    func refuseInDrill(_ omission: String) throws(Failure) {
-        guard cluster?.isDrill == true else { return }
-        throw Failure(.failedPrecondition, "this cluster is a drill, which \(omission): do that in the real cluster")
     }
 }

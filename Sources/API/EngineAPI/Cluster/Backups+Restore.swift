@@ -13,27 +13,16 @@ extension BackupRequests {
         let volume = try reference(query.required("volume"))
         let name = query["as"] ?? volume.name
         if !name.hasPrefix("/") || !volume.name.hasPrefix("/") { try VolumeName.check(name) }
-        let all = try await readBackups(for: volume)
-        let (choice, earlier) = try chooseBackup(of: volume, among: all)
-        let backup = choice.backup
-        let repository = try repository(at: backup.repository)
-        let bytes = try await port.bytes(of: backup.id, in: repository)
-        var warnings = choice.warnings + (try await compare(backup, bytes: bytes, with: earlier))
-        if backup.identity == nil { try checkUncontested(backup, after: earlier, of: volume) }
-        let lost = name == volume.name ? try lostHolder(of: volume) : nil
-        let node = try chooseNode(for: volume, named: name, backup: backup)
-        try checkUnused(name, on: node)
-        let restore = VolumeRestore(
-            backup: backup, repository: repository, bytes: bytes,
-            node: node, name: name, labels: name == volume.name || name.hasPrefix("/") ? labels(of: backup) : [:],
-            replacesCopy: lost != nil || tables.holders(ofVolume: name).isEmpty)
-        if query.flag("dry-run") {
-            warnings += liveNotes(backup, earlier) + momentNotes(backup, earlier, all)
-            warnings += consequences(of: restore, lost: lost) + copyNotes(of: restore)
-            if let problem = repository.problem { warnings.append(problem.text) }
+        var planning = RestorePlanning(of: volume, in: tables)
+        (planning.name, planning.snapshot, planning.until) = (name, query["snapshot"], try query.time("until"))
+        (planning.isDryRun, planning.isNodeNamed) = (query.flag("dry-run"), query["volume"] != volume.name)
+        let planned = try await readPlan(planning)
+        let (restore, backup, repository) = (planned.restore, planned.restore.backup, planned.restore.repository)
+        if planning.isDryRun {
             var plan = Docker.RestorePlan(
-                Backup: Docker.VolumeBackup(backup), Size: bytes, Volume: name, Node: node.hostname, Warnings: warnings)
-            plan.Companions = companions(of: backup, in: all).map(Docker.VolumeBackup.init)
+                Backup: Docker.VolumeBackup(backup), Size: restore.bytes, Volume: name, Node: restore.node.hostname,
+                Warnings: planned.warnings + [repository.problem?.text].compactMap { $0 })
+            plan.Companions = planned.companions.map(Docker.VolumeBackup.init)
             return try Reply.json(plan)
         }
         return stream(of: repository) { progress in
@@ -41,16 +30,34 @@ extension BackupRequests {
             do {
                 result = try await port.restore(restore, progress: progress)
             } catch let failure as Failure where failure.code == .dataLoss {
-                try? await api.record(.damaged("the backup \(backup.shortID) cannot be restored"), of: repository)
-                throw failure
+                let unrecorded = await record(damage: "the backup \(backup.shortID) cannot be restored", of: repository)
+                throw Failure(.dataLoss, "\(failure)\(unrecorded)")
             }
             do {
-                if let lost { try await replace(volumeOf: lost, by: restore) }
+                if let lost = planned.lost { try await replace(volumeOf: lost, by: restore) }
             } catch let failure as Failure where failure.code == .failedPrecondition && query.flag("more") {
                 // The restore of the task's last volume replaces them all.
             }
             return result
         }
+    }
+
+    /// Reads from the repositories what the planning needs.
+    private func readPlan(_ planning: RestorePlanning) async throws -> RestorePlanning.Plan {
+        let repositories = try query["repository"].map { [try repository(at: $0)] } ?? tables.allRepositories()
+        let (all, faults) = await backups(in: repositories)
+        let candidate = try planning.choose(among: all, in: repositories, faults: faults)
+        let bytes = try await port.bytes(of: candidate.backup.id, in: repository(at: candidate.backup.repository))
+        var measured: [String: Result<UInt64, any Error>] = [:]
+        for other in candidate.compared where other.bytes == nil && measured[other.id] == nil {
+            do {
+                measured[other.id] = .success(try await port.bytes(of: other.id, in: repository(at: other.repository)))
+            } catch {
+                measured[other.id] = .failure(error)
+                break
+            }
+        }
+        return try planning.plan(candidate, bytes: bytes, measured: measured)
     }
 
     /// A restored cluster may have a host name twice, or a volume on a lost node and on its successor. Only a ready node
@@ -63,330 +70,6 @@ extension BackupRequests {
         let ready = tables.nodes.sorted.filter { $0.hostname == host && $0.status.state == .ready }
         guard ready.count == 1, host != text, !host.isEmpty else { return try VolumeReference(text, in: tables) }
         return try VolumeReference("\(ready[0].id)\(text.dropFirst(host.count))", in: tables)
-    }
-
-    /// Whether the named node is to get data of its own, beside that of other nodes under the same name.
-    private func isForFurtherNode(_ volume: VolumeReference) -> Bool {
-        volume.node != nil && volume.holder == nil && tables.awaitsBackup(of: volume.name)
-            && volume.presentHolder?.status.state ?? .ready == .ready
-    }
-
-    /// The last use of the present volume; nil if there is none, or a task runs on it.
-    private func idleTime(of volume: VolumeReference) -> Timestamp? {
-        guard let node = volume.presentHolder,
-            !tables.tasks(on: node.id).contains(where: {
-                $0.status.state == .running && tables.volumeNames(of: $0, on: node).contains(volume.name)
-            })
-        else { return nil }
-        return tables.ownVolumes(of: node).named(volume.name)?.usedAt
-    }
-
-    /// The backups of all volumes in the repositories that the request allows.
-    private func readBackups(for volume: VolumeReference) async throws -> [StoredBackup] {
-        let policy = volume.holder.flatMap { tables.backupPolicy(of: volume.name, on: $0) }
-        let repositories = try query["repository"].map { [try repository(at: $0)] } ?? allRepositories()
-        let (all, faults) = await backups(in: repositories)
-        let isNamed = query["snapshot"].map { id in all.contains { $0.volume == volume.name && $0.id.hasPrefix(id) } }
-        if let fault = faults.first, isNamed != true {
-            // The unreadable repository may have a newer backup, or the one with that id.
-            let usual = policy?.labels[BackupPolicy.Label.repository.rawValue].map { ", such as \($0)" } ?? ""
-            throw Failure(
-                .unavailable, fault + (repositories.count > 1 ? "; or name a repository with --from\(usual)" : ""))
-        }
-        return all
-    }
-
-    /// The identity of the data that the volume's tasks have run on, or else that of the volume.
-    private func identity(of volume: VolumeReference) -> VolumeIdentity? {
-        let data = volume.presentHolder.flatMap { tables.ownVolumes(of: $0).named(volume.name)?.data }
-        // A binding without a node only stands for the backups themselves.
-        let bindings = tables.services.sorted.flatMap(\.volumeBindings)
-        let bound = Set(bindings.filter { $0.volume == volume.name && $0.node.value != 0 }.map(\.identity))
-        guard bound.count == 1, let identity = bound.first, volume.holders.count <= 1 else { return data?.identity }
-        guard let data, data.origin == .restore || data.identity.continues(identity) else { return identity }
-        return data.identity
-    }
-
-    /// The newest backup that the request allows, even if it is live: an older one would lack data.
-    ///
-    /// - Returns: also the older ones that it allows, oldest first.
-    private func chooseBackup(
-        of volume: VolumeReference, among all: [StoredBackup]
-    ) throws -> (BackupChoice, earlier: [StoredBackup]) {
-        let present = query["snapshot"] == nil ? identity(of: volume) : nil
-        var found = all.filter { $0.volume == volume.name }
-        var wanted = ""
-        let until = try query.time("until")
-        if let id = query["snapshot"] {
-            found = found.filter { $0.id.hasPrefix(id) }
-            wanted = " with the id \(id)"
-            guard Set(found.map(\.id)).count <= 1 else {
-                throw Failure(.invalidArgument, "several backups have an id that begins with \(id): write more of it")
-            }
-        } else if let node = volume.node,
-            volume.name.hasPrefix("/") || isForFurtherNode(volume) && tables.cluster?.awaited[volume.name]?.nodes != 1
-        {
-            found = tables.backups(among: found, toReturnTo: node)
-        } else if volume.holders.count > 1, let holder = volume.holder {
-            // Volumes of one name on several nodes have different data.
-            let made = found.filter {
-                $0.host == holder.hostname || present != nil && $0.identity?.lineage == present?.lineage
-            }
-            // A name without a node also means the lost nodes' volume, for the time before the holder's first backup.
-            if query["volume"] != volume.name || made.contains(where: { $0.time <= until ?? $0.time }) {
-                (found, wanted) = (made, " of \(holder.hostname)")
-            }
-        }
-        if let until {
-            found = found.filter { $0.time <= until }
-            wanted += " from before \(until.rfc3339)"
-        }
-        let (own, idle) = (tables.cluster?.incarnation, idleTime(of: volume))
-        guard var choice = try BackupChoice(among: found, replacing: present, own: own, idleSince: idle) else {
-            throw Failure(
-                .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
-        }
-        // Only a plan can carry the warning. Data that a slot runs on is passed over only by a user.
-        let bound = tables.services.sorted.flatMap(\.volumeBindings).map(\.identity.lineage)
-        if query.flag("dry-run"), query["until"] == nil, let lineage = choice.backup.identity?.lineage,
-            !bound.contains(lineage)
-        {
-            choice = choice.passingOverEmptyVolume(among: found) ?? choice
-        }
-        let chosen = choice.backup
-        let earlier = found.filter { other in
-            guard let own = chosen.sequence, let theirs = other.sequence, other.repository == chosen.repository else {
-                return other != chosen && other.time <= chosen.time
-            }
-            return theirs < own
-        }
-        return (choice, earlier)
-    }
-
-    /// Looks for signs that the backup shows a new, empty volume, such as a task gets after its node was removed.
-    ///
-    /// - Returns: warnings.
-    /// - Throws: if the backup is far smaller than an earlier one, and the user has not chosen it.
-    private func compare(_ backup: StoredBackup, bytes: UInt64, with earlier: [StoredBackup]) async throws -> [String] {
-        let node = tables.maker(of: backup)
-        let foreign = earlier.last {
-            ($0.identity == nil || backup.identity == nil) && ($0.host != backup.host || tables.maker(of: $0) != node)
-        }
-        // The last backup of each earlier volume of the name.
-        var formers: [StoredBackup] = []
-        for other in earlier.reversed() where formers.count < BackupRequestLimits.comparedVolumes {
-            if (formers + [backup]).allSatisfy(other.isUnrelated) { formers.append(other) }
-        }
-        // restic reads a backup's whole tree for its size, so only these are measured.
-        var measured: Set<String> = []
-        for other in [earlier.last, foreign].compactMap({ $0 }) + formers where measured.insert(other.id).inserted {
-            var otherBytes = other.bytes ?? 0
-            do {
-                if other.bytes == nil {
-                    otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository))
-                }
-            } catch { return ["this backup cannot be compared with \(other.summary): \(error)"] }
-            let origin = formers.contains(other) ? ", which is of an earlier volume of this name" : ""
-            guard bytes < otherBytes / BackupRequestLimits.suspiciousShrinkFactor else { continue }
-            let text =
-                "the backup \(backup.summary) has \(UInt128(bytes) * 100 / UInt128(otherBytes))% of the size of "
-                + "\(other.summary)\(origin), so it may show a new, empty volume"
-            guard query["until"] == nil else { return [text] }
-            throw Failure(
-                .failedPrecondition,
-                "\(text): choose the earlier one with --at \(other.shortID), or the newest with --at \(backup.shortID)")
-        }
-        if let former = formers.first {
-            return [
-                "this backup is of a new volume named \(backup.volume); \(former.summary) is the last backup of the "
-                    + "earlier one: --at \(former.shortID) restores that one"
-            ]
-        }
-        guard let foreign, tables.maker(of: foreign) == nil else { return [] }
-        return ["\(foreign.summary) is the last backup of a former node: --at \(foreign.shortID) restores that one"]
-    }
-
-    /// Refuses to guess if a node may have gone on backing up a volume that another one had taken over. Backups without
-    /// an identity show that only by their hosts.
-    private func checkUncontested(
-        _ backup: StoredBackup, after earlier: [StoredBackup], of volume: VolumeReference
-    ) throws(Failure) {
-        let owner = volume.presentHolder?.hostname
-        if backup.host == owner { return }
-        let recent = earlier.suffix(BackupRequestLimits.overlapBackups).last { $0.host != backup.host }
-        let overlapping = recent.flatMap { other in
-            earlier.contains { $0.host == backup.host && $0.time <= other.time } ? other : nil
-        }
-        // At a time in the past, the volume may have been on another node.
-        let owners = query["until"] == nil ? earlier.last { $0.host == owner } : nil
-        guard let rival = owners ?? overlapping else { return }
-        let place = owner.map { ", and \($0) has it now" } ?? ""
-        throw Failure(
-            .failedPrecondition,
-            "both \(backup.host) and \(rival.host) have backed up \(volume.name)\(place), so the later backup may show "
-                + "outdated data: choose \(rival.summary) with --at \(rival.shortID), or \(backup.summary) with --at "
-                + "\(backup.shortID)")
-    }
-
-    private func liveNotes(_ backup: StoredBackup, _ earlier: [StoredBackup]) -> [String] {
-        guard backup.isLive else { return [] }
-        let other = earlier.last { !$0.isLive }.map { "; the last one that shows a single moment is \($0.shortID)" }
-        return ["this backup is live: its files may have changed while they were read\(other ?? "")"]
-    }
-
-    private func companions(of backup: StoredBackup, in all: [StoredBackup]) -> [StoredBackup] {
-        backup.companions.compactMap { name in
-            all.last { $0.volume == name && $0.moment == backup.moment && $0.isLive == backup.isLive }
-        }
-    }
-
-    private func momentNotes(_ backup: StoredBackup, _ earlier: [StoredBackup], _ all: [StoredBackup]) -> [String] {
-        let found = companions(of: backup, in: all).map(\.volume)
-        let missing = backup.companions.filter { !found.contains($0) }.joined(separator: ", ")
-        if missing.isEmpty { return [] }
-        let whole = earlier.last { companions(of: $0, in: all).count == backup.companions.count }
-        let advice = whole.map { ": --at \($0.shortID) is the last moment with all of them" } ?? ""
-        return ["its task also uses \(missing), of which no backup of this moment is found\(advice)"]
-    }
-
-    /// Names the complete copies of a lost volume, which are usually newer than any backup.
-    private func copyNotes(of restore: VolumeRestore) -> [String] {
-        guard restore.replacesCopy else { return [] }
-        return tables.nodes.sorted.compactMap { node in
-            guard let copy = node.description?.volumes?.named(restore.name)?.copy, copy.stage >= .consistent,
-                let time = copy.dataTime
-            else { return nil }
-            let age = time > restore.backup.time ? ", which is newer than this backup" : ""
-            guard node.status.state == .ready, node.description?.restoredAt == nil else {
-                return age.isEmpty
-                    ? nil : "\(node.hostname) is out of reach, and had a standby copy from \(time.rfc3339)\(age)"
-            }
-            let move = "; `swarmctl volume move --force \(restore.name) \(node.hostname)` continues with it instead"
-            return "\(node.hostname) has a standby copy from \(time.rfc3339)\(age): it is kept under another name"
-                + (tables.holders(ofVolume: restore.name).isEmpty ? "" : move)
-        }
-    }
-
-    /// The node that is down and whose volume the restored one replaces.
-    private func lostHolder(of volume: VolumeReference) throws -> Node? {
-        guard let holder = volume.presentHolder, !isForFurtherNode(volume) else { return nil }
-        if holder.status.state == .down {
-            if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
-            return holder
-        }
-        guard holder.status.state == .ready else {
-            throw Failure(
-                .unavailable,
-                "\(holder.hostname), which has the volume \(volume.name), is \(holder.status.state): wait until it is ready "
-                    + "or down. If its machine is gone, scale the volume's services to 0, so that they do not start on an "
-                    + "empty one, and run `swarmctl node rm --force \(holder.id)`")
-        }
-        guard volume.holder != nil else {
-            throw Failure(
-                .failedPrecondition,
-                "the volume \(volume.name) is on \(holder.hostname): restore it there and move it, or use --as")
-        }
-        return nil
-    }
-
-    private func chooseNode(for volume: VolumeReference, named name: String, backup: StoredBackup) throws -> Node {
-        if let node = volume.node ?? volume.holder, node.status.state == .ready { return node }
-        if let node = volume.node, volume.holder == nil {
-            throw Failure(.unavailable, "the node \(node.hostname) is \(node.status.state): name another one")
-        }
-        let taken = Set(tables.holders(ofVolume: name).map(\.id))
-        let free = tables.nodes.sorted.filter {
-            $0.status.state == .ready && $0.spec.availability == .active && !taken.contains($0.id)
-        }
-        guard let first = free.first else {
-            throw Failure(.unavailable, "no ready, active node is without a volume \(name): write NODE/\(volume.name)")
-        }
-        let folders = tables.storedVolumes { $0.folder?.isReleased == false && $0.name == name }
-        let homes = free.filter { node in folders.contains { $0.binding.node == node.id } }
-        guard homes.count <= 1 else {
-            throw Failure(.invalidArgument, "several nodes have a folder \(name): write NODE/\(name)")
-        }
-        let fit = homes.isEmpty ? free.filter { tables.services(naming: name, barredFrom: $0).isEmpty } : homes
-        // A task needs all its volumes on one node. A standby copy stays untouched if another node will do.
-        func rank(_ node: Node) -> (Int, Int, Handicap, Int) {
-            let own = tables.ownVolumes(of: node)
-            return (
-                backup.companions.contains { own.named($0) != nil } ? 0 : 1,
-                node.description?.volumes?.named(name) == nil ? 0 : 1,
-                tables.handicap(of: node, usingOverlay: true), node.hostname == backup.host ? 0 : 1
-            )
-        }
-        guard let node = fit.min(by: { rank($0) < rank($1) }) else {
-            let services = tables.services(naming: name, barredFrom: first).joined(separator: ", ")
-            throw Failure(
-                .failedPrecondition,
-                "no ready, active node without a volume \(name) satisfies the placement of \(services): change the "
-                    + "constraints, or write NODE/\(volume.name)")
-        }
-        return node
-    }
-
-    /// Plain containers are known only to the node, which checks again.
-    private func checkUnused(_ name: String, on node: Node) throws {
-        guard tables.ownVolumes(of: node).named(name) != nil else { return }
-        if tables.transfers.contains(where: { $0.phase.isMoving && $0.source == node.id && $0.volumes.contains(name) })
-        {
-            throw Failure(.conflict, "the volume \(name) is being moved: wait until it has arrived, or use --as")
-        }
-        let users = tables.tasks(on: node.id).filter {
-            $0.desiredState <= .running && tables.volumeNames(of: $0, on: node).contains(name)
-        }
-        let services = Set(users.map(\.serviceID)).sorted().compactMap { tables.services[$0]?.spec }
-        if services.isEmpty { return }
-        var (stop, start) = ([String](), [String]())
-        for spec in services {
-            if case .replicated(let replicas) = spec.mode {
-                stop.append("`swarmctl service scale \(spec.name)=0`")
-                start.append("`swarmctl service scale \(spec.name)=\(replicas)`")
-            } else {
-                let constraint = "node.id!=\(node.id) \(spec.name)"
-                stop.append("`swarmctl service update --constraint-add \(constraint)`")
-                start.append("`swarmctl service update --constraint-rm \(constraint)`")
-            }
-        }
-        throw Failure(
-            .conflict,
-            "the volume \(name) on \(node.hostname) is in use: run \(stop.joined(separator: " and ")), restore it, then "
-                + "run \(start.joined(separator: " and ")); or restore under another name with --as")
-    }
-
-    /// An anonymous volume whose service is gone loses its labels, because they would let prune remove it.
-    private func labels(of backup: StoredBackup) -> [String: String] {
-        guard backup.labels[VolumeName.anonymousLabel] != nil else { return backup.labels }
-        let service = backup.labels["com.docker.swarm.service.id"].flatMap(ServiceID.init)
-        return service.flatMap { tables.services[$0] } == nil ? [:] : backup.labels
-    }
-
-    private func consequences(of restore: VolumeRestore, lost: Node?) -> [String] {
-        var notes: [String] = []
-        if tables.ownVolumes(of: restore.node).named(restore.name) != nil {
-            notes.append("the present volume \(restore.name) is kept under another name")
-        }
-        let others = tables.holders(ofVolume: restore.name).filter { $0.id != restore.node.id && $0.id != lost?.id }
-        if !others.isEmpty {
-            let names = others.map(\.hostname).sorted().joined(separator: ", ")
-            notes.append("another volume \(restore.name) stays on \(names), and tasks that run there use that one")
-        }
-        for service in tables.services(naming: restore.name, barredFrom: restore.node) {
-            notes.append("the placement of \(service) does not allow its tasks on \(restore.node.hostname)")
-        }
-        if let lost {
-            notes.append(
-                "\(lost.hostname) is down: its tasks continue on \(restore.node.hostname) with this backup, and its own "
-                    + "volume is kept under another name if it returns")
-            let fence = tables.fence(of: lost.id, slots: [], volumes: [restore.name])
-            if case .unreachable(let grantor) = fence, let obstacle = fence.obstacle(in: tables) {
-                notes.append(
-                    "\(obstacle): the tasks start only when one of them is back, or after "
-                        + "`swarmctl node rm --force \(grantor)`")
-            }
-        }
-        return notes
     }
 
     private func replace(volumeOf lost: Node, by restore: VolumeRestore) async throws {
@@ -405,9 +88,4 @@ extension BackupRequests {
                 cause: failure)
         }
     }
-}
-
-extension VolumeReference {
-    /// The node that has the volume, also if the text names another one as the place for the restore.
-    fileprivate var presentHolder: Node? { holder ?? (holders.count == 1 ? holders[0] : nil) }
 }

@@ -7,6 +7,7 @@ import NIOCore
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 
 /// Repositories, and the backups of volumes in them. An extension of Docker's API.
 enum BackupRoute: SubjectRoute {
@@ -65,19 +66,8 @@ enum BackupRoute: SubjectRoute {
 enum BackupRequestLimits {
     /// Progress lines that wait for a slow client; older ones are dropped.
     static let progressLines = 16
-    /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
-    static let suspiciousShrinkFactor: UInt64 = 2
-    /// How many backups before the chosen one show whether two nodes take turns. On one schedule, either may be first.
-    static let overlapBackups = 2
-    /// How many earlier volumes of a name a restore compares its backup with.
-    static let comparedVolumes = 3
     /// How many backups without a recorded size one listing measures. restic takes about a second for each.
     static let measuredBackups = 5
-    static let checkInterval = Duration.seconds(86_400)
-    /// Delay of a repository's first check, and of the one after a failure.
-    static let checkRetry = Duration.seconds(3600)
-    static let checkPollInterval = Duration.seconds(60)
-    static let findingBytes = 400
     static let estimateTimeout = Duration.seconds(45)
     /// How long a request waits for the nodes' reports of first writes, and how often it looks.
     static let reportTimeout = Duration.seconds(3)
@@ -128,7 +118,7 @@ struct BackupRequests: Sendable {
         }
         let label = BackupPolicy.Label.repository.rawValue
         let policy = tables.backupPolicy(of: volume.name, on: node)
-        let repository = try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? onlyRepository()
+        let repository = try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? tables.onlyRepository()
         let order = BackupOrder(
             volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
             labels: policy?.labels ?? [label: repository.name], repository: repository,
@@ -137,8 +127,8 @@ struct BackupRequests: Sendable {
             var result = try await port.backUp(order, on: node, progress: progress)
             var warning = repository.problem?.text
             if let damage = result.Damage {
-                try? await api.record(.damaged(damage), of: repository)
-                warning = "this backup cannot be restored, as " + repository.text(ofDamage: damage)
+                let unrecorded = await record(damage: damage, of: repository)
+                warning = "this backup cannot be restored, as " + repository.text(ofDamage: damage) + unrecorded
             }
             let gap = tables.ownVolumes(of: node).named(volume.name).flatMap { tables.backupGap(of: $0, on: node) }
             let all = [result.Warning, warning, gap?.text].compactMap { $0 }
@@ -148,7 +138,7 @@ struct BackupRequests: Sendable {
     }
 
     func store(clusterBackup body: UploadBody) async throws -> Response {
-        let repository = try query["repository"].map(repository(at:)) ?? onlyRepository()
+        let repository = try query["repository"].map(repository(at:)) ?? tables.onlyRepository()
         var line = Docker.BackupLine()
         line.Snapshot = try await port.store(clusterBackup: body, in: repository)
         line.Repository = repository.name

@@ -6,6 +6,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 package import Problems
+import Recovering
 
 /// Routes for the receivers of notifications, an extension of Docker's API.
 enum ReceiverRoute: SubjectRoute {

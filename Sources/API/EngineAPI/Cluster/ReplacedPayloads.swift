@@ -1,38 +1,15 @@
 import Access
-import ClusterModel
-import ClusterState
+package import ClusterModel
+package import ClusterState
 import Orchestration
 import Primitives
 
-/// The collector's part for the secrets and configs that deployments have replaced.
-extension EngineAPI {
-    private static let collectionInterval = Duration.seconds(30)
-    /// Keeps the transaction small. The rest follows in later passes.
-    private static let payloadsPerCollection = 100
-
-    /// Removes replaced secrets and configs whenever this node leads, until it is cancelled.
-    ///
-    /// - Parameter warn: gets the reason why a pass has failed. The next pass tries again.
-    public func collectPayloads(warn: @Sendable (String) -> Void) async throws {
-        let api = acting(as: Caller(author: Author(name: "swarmd"), rights: .administrator, origin: "local"))
-        while true {
-            try await Task.sleep(for: Self.collectionInterval)
-            guard let reading = metrics?.cluster(), reading.isLeader,
-                !Self.removalsOfReplaced(in: reading.tables).isEmpty
-            else { continue }
-            do {
-                _ = try await api.write { Array(Self.removalsOfReplaced(in: $0).prefix(Self.payloadsPerCollection)) }
-            } catch {
-                try Task.checkCancellation()
-                warn("replaced secrets and configs are not removed yet: \(error)")
-            }
-        }
-    }
-
-    static func removalsOfReplaced(in tables: ClusterTables) -> [Change] {
-        let (secrets, configs) = (Secret.versions(in: tables), ClusterModel.Config.versions(in: tables))
+extension ClusterTables {
+    /// The removals of the secrets and configs that deployments have replaced.
+    package var removalsOfReplacedPayloads: [Change] {
+        let (secrets, configs) = (Secret.versions(in: self), ClusterModel.Config.versions(in: self))
         if secrets.isEmpty, configs.isEmpty { return [] }
-        let needs = ClusterNeeds(tables)
+        let needs = ClusterNeeds(self)
         return secrets.flatMap { Secret.removals(among: $0, needed: needs.secrets) }
             + configs.flatMap { ClusterModel.Config.removals(among: $0, needed: needs.configs) }
     }

@@ -76,6 +76,8 @@ public protocol BuildKitPort: Sendable {
     /// - Parameter tell: receives progress as BuildKit's messages (`moby.buildkit.v1.StatusResponse`).
     /// - Returns: the image's id; nil if no image was requested.
     func build(_ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void) async throws -> String?
+    /// Serves until the task is cancelled.
+    func run() async throws
     /// Cancels a build that was started by `build`.
     func cancel(_ id: String)
     /// The builder of a caller who is no administrator. It builds and pushes through `api`, and shares no session or

@@ -8,6 +8,7 @@ import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Recovering
 import SourceSchema
 
 /// Routes for the git sources of stacks. An extension of Docker's API.

@@ -7,6 +7,7 @@ import GRPCCore
 import LinuxSystem
 import NIOCore
 import Primitives
+import Recovering
 import Restic
 import Synchronization
 import WorkerNode

@@ -25,12 +25,12 @@ import Testing
         let (replaced, byHand, other) = (secret(1), secret(2, isDeployed: false), secret(3, stem: "shop_other"))
         let (remembered, running, coming) = (secret(4), secret(5), secret(6))
         var objects = [replaced, byHand, other, remembered, running, coming].map(ClusterObject.secret)
-        #expect(EngineAPI.removalsOfReplaced(in: ClusterTables(objects: objects, index: 1)).isEmpty)
+        #expect(ClusterTables(objects: objects, index: 1).removalsOfReplacedPayloads.isEmpty)
         let revision = Revision(
             id: RevisionID(value: 1), subject: .stack("shop"), number: 1, since: .zero,
             services: [spec(using: remembered)])
         objects += [.revision(revision), .service(Service(id: ServiceID(value: 1), spec: spec(using: running)))]
         let removal = Change.delete(.secret(replaced.id), version: replaced.meta.version)
-        #expect(EngineAPI.removalsOfReplaced(in: ClusterTables(objects: objects, index: 1)) == [removal])
+        #expect(ClusterTables(objects: objects, index: 1).removalsOfReplacedPayloads == [removal])
     }
 }

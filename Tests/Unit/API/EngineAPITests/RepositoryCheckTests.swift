@@ -1,8 +1,8 @@
 import ClusterModel
 import Primitives
+import Recovering
 import Testing
 
-@testable import EngineAPI
 @testable import Problems
 
 @Suite struct RepositoryCheckTests {

@@ -2,6 +2,7 @@ public import ClusterModel
 public import DockerSchema
 public import EngineAPI
 import Primitives
+public import Recovering
 
 /// Repositories with fixed backups. Nothing can be written or restored.
 public struct FakeBackups: BackupPort {

@@ -25,6 +25,8 @@ public final class FakeBuildKit: BuildKitPort {
         return nil
     }
 
+    public func run() {}
+
     public func serving(_ api: EngineAPI) -> any BuildKitPort { self }
 
     public func cancel(_ id: String) { state.withLock { $0.cancelled.append(id) } }
@@ -38,11 +40,10 @@ extension FakeEngine {
         let engine = FakeEngine(
             cluster: cluster, images: images, registry: registry, volumes: volumes, containers: containers,
             curves: curves, socketPath: socketPath + "-2")
-        var api = EngineAPI(
+        let api = EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
             files: FakeFiles(), networks: FakeNetworks(), builds: FakeBuilds(), registry: registry,
-            endContainers: { [] })
-        api.buildKit = buildKit
+            buildKit: { _ in buildKit }, endContainers: { [] })
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)

@@ -35,13 +35,11 @@ public struct FakeEngine: Sendable {
             volumes: FakeVolumes(), containers: containers,
             curves: CurveRecorder(containers: containers, metrics: metrics),
             socketPath: folder.appendingPathComponent("s.sock").path)
-        var api = EngineAPI(
+        let api = EngineAPI(
             cluster: engine.cluster, images: engine.images, volumes: engine.volumes, node: node,
             containers: engine.containers, files: files, networks: FakeNetworks(), builds: builds, metrics: metrics,
-            registry: engine.registry, endContainers: endContainers, check: check)
-        api.clusterVolumes = clusterVolumes
-        api.backups = backups
-        api.curves = engine.curves
+            registry: engine.registry, clusterVolumes: clusterVolumes, backups: backups, curves: engine.curves,
+            endContainers: endContainers, check: check)
         var logger = Logger(label: "engine")
         logger.logLevel = .error
         let (listening, continuation) = AsyncStream.makeStream(of: Void.self)

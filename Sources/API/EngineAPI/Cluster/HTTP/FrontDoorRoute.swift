@@ -7,6 +7,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 
 /// The front door's state and settings. An extension of Docker's API.
 enum FrontDoorRoute: SubjectRoute {

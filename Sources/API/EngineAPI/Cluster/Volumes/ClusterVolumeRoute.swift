@@ -7,6 +7,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 
 /// The volumes of all nodes, and their moves. An extension of Docker's API.
 enum ClusterVolumeRoute: SubjectRoute {
