@@ -7,18 +7,18 @@ import Recovering
 /// Clusters that follow each other on one repository: each is backed up, copied in drills, and lost with all machines.
 /// The control loops run without Raft, and agents obey at once.
 final class RepositoryRun {
-    private static let location = "/backups"
+    static let location = "/backups"
     private static let settlingPasses = 12
     private static let answers = 20
 
-    private let chance: Chance
-    private unowned let world: Simulation
-    private var repository: [StoredBackup] = []
+    let chance: Chance
+    unowned let world: Simulation
+    private(set) var repository: [StoredBackup] = []
     private var checker = BackupChecker()
-    private var tables = ClusterTables()
+    var tables = ClusterTables()
     /// The nodes whose machines exist. Their reports are their disks.
-    private var machines: [NodeID] = []
-    private var now = Timestamp.zero + .seconds(1_700_000_000)
+    var machines: [NodeID] = []
+    var now = Timestamp.zero + .seconds(1_700_000_000)
 
     init(in world: Simulation) {
         self.world = world
@@ -57,20 +57,24 @@ final class RepositoryRun {
         return spec
     }
 
+    func machine(_ number: Int) -> Node {
+        Node(
+            id: NodeID(using: &chance.random),
+            spec: NodeSpec(role: number == 1 ? .manager : .worker, availability: .active),
+            description: NodeDescription(
+                hostname: "n\(number)", resources: Resources(), engineVersion: EngineVersion.current.description,
+                volumes: []),
+            status: NodeStatus(state: .ready))
+    }
+
+    func managerStatus() -> ManagerStatus { ManagerStatus(raftID: chance.seed() | 1, address: "192.0.2.1:2377") }
+
     // MARK: The operator
 
     /// Runs `init` or `restore` on new machines, and removes the lost ones.
-    private func found(from state: ClusterTables?) throws {
-        var nodes = (1...chance.pick(1...3)).map { number in
-            Node(
-                id: NodeID(using: &chance.random),
-                spec: NodeSpec(role: number == 1 ? .manager : .worker, availability: .active),
-                description: NodeDescription(
-                    hostname: "n\(number)", resources: Resources(), engineVersion: EngineVersion.current.description,
-                    volumes: []),
-                status: NodeStatus(state: .ready))
-        }
-        nodes[0].manager = ManagerStatus(raftID: chance.seed() | 1, address: "192.0.2.1:2377")
+    func found(from state: ClusterTables?) throws {
+        var nodes = (1...chance.pick(1...3)).map(machine)
+        nodes[0].manager = managerStatus()
         machines = nodes.map(\.id)
         world.trace("repository: \(state == nil ? "a new" : "a restored") cluster on \(nodes.count) machines")
         if let state {
@@ -85,7 +89,7 @@ final class RepositoryRun {
         try apply(lost.map { .delete(.node($0), version: nil) })
     }
 
-    private func deploy(_ spec: ServiceSpec) throws {
+    func deploy(_ spec: ServiceSpec) throws {
         world.trace("repository: deploy \(spec.name), \(spec.mode)")
         var search = BackupSearch(for: spec, replacing: nil, hasHook: false, in: tables)
         search.take(repository, of: Self.location) { LineageID(using: &chance.random) }
@@ -131,7 +135,7 @@ final class RepositoryRun {
         return try checker.checkChoice(choice, among: all, isOfProduction: present != nil)
     }
 
-    private func backUp() throws {
+    func backUp() throws {
         for (node, var volume) in volumes {
             checker.noteProduction(save(volume, on: node, by: tables.cluster?.incarnation))
             volume.backup = BackupStatus(savedAt: now)
@@ -176,24 +180,24 @@ final class RepositoryRun {
 
     // MARK: The leader and the agents
 
-    private func disk(of node: NodeID) -> [NodeVolume] { tables.nodes[node]?.description?.volumes ?? [] }
-    private var volumes: [(node: NodeID, volume: NodeVolume)] {
+    func disk(of node: NodeID) -> [NodeVolume] { tables.nodes[node]?.description?.volumes ?? [] }
+    var volumes: [(node: NodeID, volume: NodeVolume)] {
         machines.flatMap { id in disk(of: id).map { (id, $0) } }
     }
 
-    private func put(_ volume: NodeVolume, on id: NodeID) throws {
+    func put(_ volume: NodeVolume, on id: NodeID) throws {
         guard var node = tables.nodes[id] else { return }
         node.description?.volumes = (disk(of: id).filter { $0.name != volume.name } + [volume]).bounded
         try apply([.observeNode(id, node.status, node.description)])
     }
 
-    private func apply(_ changes: [Change]) throws {
+    func apply(_ changes: [Change]) throws {
         _ = try tables.apply(Transaction(changes, time: now), at: tables.index + 1).get()
     }
 
-    private func settle() throws {
+    func settle(passes: Int = settlingPasses) throws {
         var loops = ControlLoopKind.allCases.map { $0.makeLoop(hostRoutes: [], mtu: 1500) }
-        for _ in 0..<Self.settlingPasses {
+        for _ in 0..<passes {
             now = now + .seconds(10)
             for index in loops.indices {
                 let output = loops[index].run(tables, changes: nil, now: now, random: &chance.random)

@@ -142,6 +142,7 @@ public final class Simulation {
         // Make containers exit in the converged cluster, where no other event could trigger their replacement.
         if !agents.filter({ $0.endContainer() }).isEmpty { try comeToRest() }
         try history.check(coverage)
+        if options.kind == .managers, options.seed % 4 == 2 { try RecoveryRun(in: self).play() }
     }
 
     private func comeToRest() throws {

@@ -42,7 +42,7 @@ public enum Interest: Int, CaseIterable, Sendable {
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
         volumeFoundAgain, folderFoundAgain, deafVersionStopped, stoppedFirstForRoom, sidecarStarted
-    case backupAwaited, drillPassedOver
+    case backupAwaited, drillPassedOver, leaderDiedInRecovery
     case jobTimedOut, relievedBeforeShutdown
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, metLimitOfRestore, startedAfterNamedLoss,
