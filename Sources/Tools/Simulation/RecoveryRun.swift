@@ -47,7 +47,9 @@ final class RecoveryRun {
         var container = ContainerSpec(image: "v1")
         container.mounts = ["data", "log"].map { kind in
             let name = "\(kind)-\(number)" + (replicas == 1 ? "" : "-{{.Task.Slot}}")
-            return Mount(source: .volume(name: name, copiesImageContent: true, definition: VolumeDefinition()), target: "/\(kind)")
+            return Mount(
+                source: .volume(name: name, copiesImageContent: true, definition: VolumeDefinition()),
+                target: "/\(kind)")
         }
         return ServiceSpec(name: "app-\(number)", task: TaskSpec(container: container), mode: .replicated(replicas))
     }
@@ -58,7 +60,9 @@ final class RecoveryRun {
         let kept = saved.nodes.sorted.filter { _ in chance.percent(80) }.map(\.id)
         var recovery = KitRecovery()
         recovery.data = try RecoverySelection(saved, backups: cluster.repository, chosen: [], unreadable: []).data
-        for index in recovery.data.indices { recovery.data[index].isReserved = kept.contains(recovery.data[index].node) }
+        for index in recovery.data.indices {
+            recovery.data[index].isReserved = kept.contains(recovery.data[index].node)
+        }
         var heir = cluster.machine(1)
         heir.description?.hostname = "spare"
         heir.manager = cluster.managerStatus()
@@ -94,13 +98,20 @@ final class RecoveryRun {
             if takesEffect { download(order.backup.id, as: order.name, usedBy: order.usedBy, to: order.node.id) }
         case .store(let record):
             action = "a write"
-            if case .settled(let group, let node) = record { try checker.checkReturn(of: group, to: cluster.disk(of: node)) }
+            if case .settled(let group, let node) = record {
+                try checker.checkReturn(of: group, to: cluster.disk(of: node))
+            }
             if takesEffect { try cluster.apply(record.changes(in: cluster.tables)) }
         }
-        cluster.world.trace("recovery: \(action) \(takesEffect ? "succeeds" : "fails")\(dies ? ", and the leader dies" : "")")
+        cluster.world.trace(
+            "recovery: \(action) \(takesEffect ? "succeeds" : "fails")\(dies ? ", and the leader dies" : "")")
         if dies { cluster.world.coverage.note(.leaderDiedInRecovery) }
         // The answer may be lost.
-        if takesEffect, isCalm || chance.percent(95) { leader.onSuccess(now: now) } else { leader.onFailure("no answer", now: now) }
+        if takesEffect, isCalm || chance.percent(95) {
+            leader.onSuccess(now: now)
+        } else {
+            leader.onFailure("no answer", now: now)
+        }
     }
 
     private func download(_ snapshot: String, as name: String, usedBy: String, to node: NodeID) {

@@ -118,7 +118,8 @@ struct BackupRequests: Sendable {
         }
         let label = BackupPolicy.Label.repository.rawValue
         let policy = tables.backupPolicy(of: volume.name, on: node)
-        let repository = try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? tables.onlyRepository()
+        let repository =
+            try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? tables.onlyRepository()
         let order = BackupOrder(
             volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
             labels: policy?.labels ?? [label: repository.name], repository: repository,

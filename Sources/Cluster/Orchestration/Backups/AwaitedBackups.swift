@@ -1,4 +1,4 @@
-public import ClusterModel
+package import ClusterModel
 public import ClusterState
 import Primitives
 

@@ -153,5 +153,7 @@ extension Node {
 
 extension NodeVolume {
     /// `usedBy` has the form `SERVICE.SLOT`.
-    package func isOf(service name: String) -> Bool { usedBy.split(separator: ".").dropLast().joined(separator: ".") == name }
+    package func isOf(service name: String) -> Bool {
+        usedBy.split(separator: ".").dropLast().joined(separator: ".") == name
+    }
 }

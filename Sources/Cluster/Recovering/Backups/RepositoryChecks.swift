@@ -42,7 +42,8 @@ extension ClusterTables {
     }
 
     public func changes(noting finding: RepositoryFinding, of name: String, at now: Timestamp) -> [Change] {
-        guard storesFindings, var stored = cluster, let index = stored.repositories.firstIndex(where: { $0.name == name })
+        guard storesFindings, var stored = cluster,
+            let index = stored.repositories.firstIndex(where: { $0.name == name })
         else { return [] }
         stored.repositories[index].note(finding, at: now)
         return [.update(.cluster(stored), bySpec: false)]

@@ -75,7 +75,9 @@ extension ClusterTables {
     }
 
     /// - Parameter id: that of the cluster in the kit's file.
-    public func clusterAdding(_ kit: RecoveryKit, with repository: BackupRepository, madeFor id: String) throws -> Cluster {
+    public func clusterAdding(_ kit: RecoveryKit, with repository: BackupRepository, madeFor id: String) throws
+        -> Cluster
+    {
         if let refusal = StoredFeature.refusal(of: [.recoveryKit], in: self) { throw refusal }
         try refuseInDrill("has no recovery kit of its own")
         guard id == cluster?.id.description else {

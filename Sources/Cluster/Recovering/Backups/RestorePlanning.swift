@@ -46,7 +46,9 @@ public struct RestorePlanning: Sendable {
     /// - Parameters:
     ///   - all: the backups of all volumes in the repositories, oldest first.
     ///   - faults: the errors of the repositories that could not be read.
-    public func choose(among all: [StoredBackup], in repositories: [BackupRepository], faults: [String]) throws -> Candidate {
+    public func choose(among all: [StoredBackup], in repositories: [BackupRepository], faults: [String]) throws
+        -> Candidate
+    {
         let policy = volume.holder.flatMap { tables.backupPolicy(of: volume.name, on: $0) }
         let isNamed = snapshot.map { id in all.contains { $0.volume == volume.name && $0.id.hasPrefix(id) } }
         if let fault = faults.first, isNamed != true {
@@ -69,7 +71,9 @@ public struct RestorePlanning: Sendable {
     }
 
     /// - Parameter measured: by id, the sizes of the compared backups that have recorded none.
-    public func plan(_ candidate: Candidate, bytes: UInt64, measured: [String: Result<UInt64, any Error>]) throws -> Plan {
+    public func plan(_ candidate: Candidate, bytes: UInt64, measured: [String: Result<UInt64, any Error>]) throws
+        -> Plan
+    {
         let (backup, earlier, all) = (candidate.backup, candidate.earlier, candidate.all)
         var warnings = candidate.choice.warnings + (try compare(candidate, bytes: bytes, measured))
         if backup.identity == nil { try checkUncontested(backup, after: earlier) }
@@ -169,7 +173,9 @@ public struct RestorePlanning: Sendable {
     ///
     /// - Returns: warnings.
     /// - Throws: if the backup is far smaller than an earlier one, and the user has not chosen it.
-    private func compare(_ candidate: Candidate, bytes: UInt64, _ measured: [String: Result<UInt64, any Error>]) throws -> [String] {
+    private func compare(_ candidate: Candidate, bytes: UInt64, _ measured: [String: Result<UInt64, any Error>]) throws
+        -> [String]
+    {
         let (backup, foreign, formers) = (candidate.backup, candidate.foreign, candidate.formers)
         for other in candidate.compared {
             let otherBytes: UInt64

@@ -23,7 +23,8 @@ public struct RecoveryMachine: Sendable {
         public func changes(in tables: ClusterTables) -> [Change] {
             switch self {
             case .settled(let group, let node): tables.changes(settling: group, on: node)
-            case .failed(let group, let fault): tables.changingLostData { if group.contains(where: $0.isSame) { $0.fault = fault } }
+            case .failed(let group, let fault):
+                tables.changingLostData { if group.contains(where: $0.isSame) { $0.fault = fault } }
             case .retried: tables.changingLostData { $0.fault = "" }
             }
         }
