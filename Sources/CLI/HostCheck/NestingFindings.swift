@@ -30,7 +30,8 @@ extension HostReadings {
     var containerFindings: [Finding] {
         guard let container, trial == .skipped else { return trialFindings }
         return [
-            Finding(.container, .warning, "this machine is itself a container (\(container))", HostReadings.nesting + ".")
+            Finding(
+                .container, .warning, "this machine is itself a container (\(container))", HostReadings.nesting + ".")
         ]
     }
 

@@ -129,7 +129,8 @@ extension HostReadings {
             guard let value = settings[limit.name], value < limit.least else { return nil }
             return Finding(
                 .limits, .warning, "\(limit.name) is \(value): \(limit.harm)",
-                "Raise it\(container == nil ? "" : " on the host"): sysctl -w \(limit.name)=\(limit.least), and permanently in a file in /etc/sysctl.d")
+                "Raise it\(container == nil ? "" : " on the host"): sysctl -w \(limit.name)=\(limit.least), and permanently in a file in /etc/sysctl.d"
+            )
         }
         if openFiles < CheckLimits.openFiles {
             found.append(

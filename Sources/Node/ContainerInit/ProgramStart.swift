@@ -38,7 +38,8 @@ struct ProgramStart {
         {
             throw LaunchFailure(
                 stage: "user", subject: process.user, errno: EINVAL,
-                reason: "there is no id \(id): \(outer.obstacle); choose a lower one, or add it to the host's lxc.idmap")
+                reason: "there is no id \(id): \(outer.obstacle); choose a lower one, or add it to the host's lxc.idmap"
+            )
         }
         let (owner, group) = (try ids.outer(user.user, of: "user"), try ids.outer(user.group, of: "group"))
         // A program may open /dev/stdout, a link to its pipe, only if it owns the pipe.

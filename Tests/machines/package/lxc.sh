@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # The scenarios `lxc` and `lxc-shop` of checks.sh: the package in the unprivileged container of lxc-disk.sh.
 
 # The pipe keeps lxc-attach from changing the serial port's owner and mode.

@@ -72,7 +72,8 @@ struct CheckCommand: AsyncParsableCommand {
             for line in CheckCommand.lines(findings) { Console.line(line) }
             if !host.isRoot {
                 Console.error(
-                    "Some checks were skipped: run this as root to check containers, other programs' ports and the firewall.")
+                    "Some checks were skipped: run this as root to check containers, other programs' ports and the firewall."
+                )
             }
         }
         let isBad = findings.contains { $0.severity == .problem || strict && $0.severity == .warning }

@@ -120,7 +120,8 @@ struct HostReader {
 
     /// The state directory, or its nearest parent that exists.
     private var nearestFolder: String {
-        var folder = stateFolder.hasPrefix("/") ? stateFolder : FileManager.default.currentDirectoryPath + "/" + stateFolder
+        var folder =
+            stateFolder.hasPrefix("/") ? stateFolder : FileManager.default.currentDirectoryPath + "/" + stateFolder
         while !File.isDirectory(folder), folder.count > 1 {
             folder = String(
                 folder.prefix(upTo: folder.dropLast().lastIndex(of: "/").map(folder.index(after:)) ?? folder.startIndex)
