@@ -82,3 +82,8 @@ class ApplicationInTheDashboard(LabCase):
         for repository, name in ("other", f"{self.name}_data"), ("repository", f"{self.folder}/uploads"):
             restic = ("restic", "--no-cache", "-r", self.folder / repository, "ls", "--tag", f"volume={name}", "latest")
             self.assertIn("/orders", self.execute(*restic, RESTIC_PASSWORD=PASSWORD).stdout)
+        inside = ("exec", f"{self.name}_web.1")
+        self.swarmctl(*inside, "sh", "-c", "echo 18 >/uploads/orders")
+        for story, orders in ("restore", "17"), ("undo", "18"):
+            self.browse(story, "/data")
+            self.becomes(lambda: self.swarmctl(*inside, "cat", "/uploads/orders").text, orders)

@@ -67,7 +67,25 @@ struct DashboardBackup: Codable, Hashable {
     var repository: String?
 }
 
+/// A request to restore a stack's data.
+struct DashboardRestore: Codable, Hashable {
+    var name: String
+    /// The ID of a backup; nil undoes the last restore.
+    var backup: String?
+    var isDryRun: Bool
+}
+
 extension EngineClient {
+    /// - Returns: the plan of a dry run, or else the report at the end.
+    func restore(_ wish: DashboardRestore) async throws -> Docker.StackRestoreReport {
+        let query = [wish.backup.map { ("snapshot", $0) } ?? ("undo", "last")]
+        let plan = try await restore(stack: wish.name, query, isDryRun: wish.isDryRun)
+        if wish.isDryRun { return plan }
+        let report = try await awaitRestore(plan.Number, ofStack: wish.name) { _ in }
+        if report.State == .failed { throw CommandFailure(report.Status) }
+        return report
+    }
+
     /// Only administrators get folders and repositories.
     func data(ofStack name: String, _ detail: VolumeDetail) async throws -> DashboardData {
         let all = try await get(["services"], as: [Docker.Service].self)

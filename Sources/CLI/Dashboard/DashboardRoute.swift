@@ -19,6 +19,7 @@ enum DashboardRoute: Hashable {
     case stack(name: String), preview(StackDraft), deploy(StackDraft)
     case sources, history(stack: String), stackAction(String, DashboardStackAction)
     case data(stack: String), backups(stack: String), backUp(DashboardBackup)
+    case restore(DashboardRestore)
     /// A nil value removes the variable.
     case variables(stack: String), setVariable(stack: String, name: String, value: String?)
     case change(DashboardChange)
@@ -99,6 +100,7 @@ enum DashboardRoute: Hashable {
             }
         case ["logout"]: .logOut
         case ["backups"]: (try? DockerJSON.decode(DashboardBackup.self, from: body)).map { .backUp($0) }
+        case ["restore"]: (try? DockerJSON.decode(DashboardRestore.self, from: body)).map { .restore($0) }
         case ["stack", "preview"]: (try? DockerJSON.decode(StackDraft.self, from: body)).map { .preview($0) }
         case ["stack", "deploy"]: (try? DockerJSON.decode(StackDraft.self, from: body)).map { .deploy($0) }
         case _ where words.count == 2 && words[0] == "stack": action(words[1], body)

@@ -164,6 +164,7 @@ final class DashboardServer: Sendable {
         case .history(let name): return try .json(try await engine.history(ofStack: name))
         case .data(let name): return try .json(try await engine.data(ofStack: name, .size))
         case .backups(let name): return try .json(try await engine.backups(ofStack: name))
+        case .restore(let wish): return try .json(try await engine.restore(wish))
         case .backUp(let wish): return try .json(try await engine.backUp(wish))
         case .variables(let name): return try .json(try await engine.variableList(ofStack: name))
         case .setVariable(let stack, let name, let value):

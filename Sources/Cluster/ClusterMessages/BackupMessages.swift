@@ -15,6 +15,10 @@ public struct RestoreOrder: Hashable, Sendable {
     public var replacesCopy = false
     /// The slot that is to find the volume, as in ``NodeVolume/usedBy``; empty keeps the present one.
     public var usedBy = ""
+    public var action = RestoreAction.whole
+    /// As in ``StackRestore/Item``.
+    public var source = ""
+    public var aside = ""
 
     public init(
         volume: String, repository: BackupRepository, snapshot: String, bytes: UInt64, labels: [String: String]
@@ -38,6 +42,9 @@ extension RestoreOrder: StructMessage {
         try coder.map(5, "labels", &labels)
         try coder.field(6, "replaces_copy", &replacesCopy)
         try coder.field(7, "used_by", &usedBy)
+        try coder.field(8, "action", &action)
+        try coder.field(9, "source", &source)
+        try coder.field(10, "aside", &aside)
     }
 }
 

@@ -38,6 +38,8 @@ public struct Cluster: Hashable, Sendable {
     public var dismissedAdvice: [String] = []
     public var kit: RecoveryKit?
     public var recovery: KitRecovery?
+    /// The latest restores of stacks, oldest first.
+    public var stackRestores: [StackRestore] = []
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -104,6 +106,7 @@ extension Cluster: StructMessage {
         try coder.list(170, "dismissed_advice", &dismissedAdvice)
         try coder.field(180, "kit", &kit)
         try coder.field(181, "recovery", &recovery)
+        try coder.list(200, "stack_restores", &stackRestores)
         coder.uses(.recoveryKit, if: kit != nil || recovery != nil)
         coder.uses(.dismissedAdvice, if: !dismissedAdvice.isEmpty)
         coder.uses(.notification, if: notified != nil)

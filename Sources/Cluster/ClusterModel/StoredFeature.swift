@@ -102,6 +102,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case routeOption
     case maintenance
     case awaitedData
+    case stackRestore
     /// ``JobSchedule/timeout`` and ``JobSetback``.
     case jobTimeout
     /// ``BoundFolder``, ``ClusterTask/createdFolders`` and ``DataLoss/isFolder``.
@@ -129,6 +130,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
         case .routeOption: EngineVersion(0, 7, 0)
         case .history, .demand, .recoveryKit, .awaitedData: EngineVersion(0, 7, 0)
+        case .stackRestore: EngineVersion(0, 8, 0)
         case .commitReview, .quote, .slotAddress, .scheduleSyntax: EngineVersion(0, 6, 0)
         case .nodeCondition, .notification, .refreshCount, .storedVolume, .deployment, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
@@ -207,6 +209,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .recoveryKit: "a recovery kit"
         case .history: "the history of problems"
         case .refreshCount: "the count of a copy's refreshes"
+        case .stackRestore: "the restore of a stack"
         case .awaitedData: "the wait for a backup"
         case .nodeRoutes: "the routes of a node"
         case .unguardedPort: "the ports that a node's firewall leaves open"

@@ -1,5 +1,5 @@
 public import ClusterModel
-import ClusterState
+package import ClusterState
 import Primitives
 
 extension ClusterTask {
@@ -29,7 +29,7 @@ extension ClusterTask {
     func mayTakeOver(from task: ClusterTask) -> Bool { id != task.id && (task.isCanary || !isCanary) }
 
     /// A copy with another desired state.
-    func desiring(_ state: TaskState) -> ClusterTask {
+    package func desiring(_ state: TaskState) -> ClusterTask {
         var copy = self
         copy.desiredState = state
         return copy
@@ -81,7 +81,7 @@ extension ClusterTables {
     }
 
     /// Whether a task was told to stop and may still run.
-    func isStopping(_ task: ClusterTask) -> Bool {
+    package func isStopping(_ task: ClusterTask) -> Bool {
         guard !task.isActive, !task.isGone, let node = task.nodeID.flatMap({ nodes[$0] }) else { return false }
         return node.status.state != .down
     }

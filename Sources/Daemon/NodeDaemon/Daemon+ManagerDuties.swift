@@ -40,6 +40,7 @@ extension Daemon {
                             { changes, _ in history.observe(changes) }, during: { await history.run() })
                     }
                     group.addTask { await chores.recover() }
+                    group.addTask { await StackRestorer(manager: manager, daemon: self).run() }
                     group.addTask { await chores.checkRepositories() }
                     if collects { group.addTask { await chores.collectPayloads() } }
                     group.addTask {

@@ -12,6 +12,8 @@ struct ResticAccess {
 
     private(set) var environment: [String]
     private(set) var options: [String] = []
+    /// Empty except for SFTP.
+    private(set) var sshCommand: [String] = []
     /// Holds the files; nil if none are needed.
     private var folder: String?
 
@@ -31,11 +33,11 @@ struct ResticAccess {
             try File.createFolders("\(cacheFolder)/tmp", mode: 0o700)
             if let file = try write(repository.authorities, "ca.pem", in: runFolder) { options += ["--cacert", file] }
             guard let server else { return }
-            let command = server.command(
+            sshCommand = server.command(
                 key: try write(repository.sshKey, "key", in: runFolder),
                 knownHosts: try write(repository.knownHosts, "known_hosts", in: runFolder))
             // restic reads the option as a CSV field, and then splits it into words.
-            options += ["--option", "sftp.command=" + command.map { "'\($0)'" }.joined(separator: " ")]
+            options += ["--option", "sftp.command=" + sshCommand.map { "'\($0)'" }.joined(separator: " ")]
         } catch {
             remove()
             throw Failure(.internal, "cannot write restic's files in \(cacheFolder) and \(runFolder): \(error)")

@@ -117,6 +117,19 @@ const stories = {
     if (/recovery kit|Back up/.test(text("#panel"))) throw new Error(`without a repository: ${text("#panel")}`);
     await check("data");
   },
+  async restore() {
+    await see("[aria-label=Backups] table", "Restore stack");
+    all("[aria-label=Backups] table button")[0].click();
+    await see("dialog", `${stack}_data on n1`);
+    await check("dialog");
+    await confirmWith("Restore", `swarmctl stack restore ${stack} --at`);
+    await see("#notice", "To undo this");
+  },
+  async undo() {
+    await press("Undo restore");
+    await see("dialog", `${stack}_data on n1`);
+    await confirmWith("Undo", `swarmctl stack restore ${stack} --undo`);
+  },
   async backups() {
     await press(`Back up ${stack}_data`);
     const other = all("option")[1].value;

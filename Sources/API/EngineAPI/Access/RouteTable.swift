@@ -191,6 +191,7 @@ extension BackupRoute {
     var access: RouteAccess {
         switch self {
         case .repositories: .deploy(.filtered)
+        case .password: .admin
         case .addRepository, .removeRepository, .checkRepository, .list, .backUp, .restore, .storeCluster: .admin
         case .draftKit, .beginKit, .endKit, .saveState: .admin
         case .coverage, .checkCoverage, .backUpCovered: .admin
@@ -205,6 +206,10 @@ extension FrontDoorRoute {
         case .update, .renew: .admin
         }
     }
+}
+
+extension StackRestoreRoute {
+    var access: RouteAccess { .admin }
 }
 
 extension MaintenanceRoute {

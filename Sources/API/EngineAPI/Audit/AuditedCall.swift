@@ -21,6 +21,7 @@ struct AuditedCall: Hashable {
     /// By method and path.
     private static let fixed = [
         "POST containers/prune": "container prune", "POST volumes/create": "volume create",
+        "POST swarm/repositories/password": "kit password",
         "POST volumes/prune": "volume prune", "POST images/load": "image load", "POST images/prune": "image prune",
         "POST build/prune": "builder prune", "POST session": "build", "POST system/stop": "system stop",
         "GET swarm/unlockkey": "unlock-key", "GET swarm/tokens": "join-token", "POST swarm/backup": "cluster backup",
@@ -58,6 +59,8 @@ struct AuditedCall: Hashable {
         case (.post, "images", _, "tag"): self.init("image tag", on: query["repo"] ?? "")
         case (.post, "networks", 3, "connect"), (.post, "networks", 3, "disconnect"):
             self.init("network \(last)", on: path[1])
+        case (.post, "stacks", 3, "restore") where !query.flag("dry-run"), (.delete, "stacks", 3, "restore"):
+            self.init("stack restore", on: path[1], stack: path[1])
         case (.post, "stacks", 4, "unwrap"): self.init("decrypt", on: path[1], stack: path[1])
         case (.post, "stacks", 4, "values"): self.init("stack env read", on: path[1], stack: path[1])
         default: return nil

@@ -37,14 +37,27 @@ extension BackupRequests {
             throw Failure(
                 .conflict, "the file is the kit for \(former.places), and may be the only key to it: name another file")
         }
-        let file = KitFile(kit, repository: repository, cluster: cluster.id)
+        var file = KitFile(kit, repository: repository, cluster: cluster.id)
         _ = try Self.cluster(of: tables, with: file)
         for (asked, found) in [(request.Repository, repository), (request.StateRepository, file.stateRepository)] {
             guard let asked else { continue }
             let hasRole = known.contains(found) ? Docker.RepositoryCreate(found).MachineRole : asked.MachineRole
             _ = try await exists(found, usesMachineRole: hasRole == true)
         }
+        for used in Set([repository, file.stateRepository]) {
+            guard let login = try await port.standalone(used) else { continue }
+            file.Logins = (file.Logins ?? [:]).merging([used.name: Docker.RepositoryCreate(login)]) { $1 }
+        }
         return try Reply.json(file)
+    }
+
+    func password() throws -> Response {
+        let name = query["repository"] ?? tables.cluster?.kit?.repository
+        let state = tables.cluster?.stateRepository.flatMap { $0.name == name ? $0 : nil }
+        let found = try state ?? name.map(repository(at:)) ?? tables.onlyRepository(option: "--repository")
+        var answer = Docker.RepositoryCreate(Location: found.name)
+        answer.Password = found.password
+        return try Reply.json(answer)
     }
 
     /// A known repository keeps the password and the credentials that the request leaves out.
@@ -70,6 +83,9 @@ extension BackupRequests {
             return true
         } catch let failure as Failure where failure.code == .unauthenticated {
             throw Failure(.invalidArgument, "\(name) is an existing repository: give its password in RESTIC_PASSWORD")
+        } catch let failure as Failure where failure.code == .permissionDenied {
+            throw Failure(
+                failure.code, failure.message.replacing("volume repository add \(name)`", with: "kit create` again"))
         } catch let failure as Failure where failure.code == .notFound {
             // An unmounted folder must not become a second repository.
             if tables.cluster?.repository(at: name) == nil, tables.cluster?.stateRepository?.name != name {

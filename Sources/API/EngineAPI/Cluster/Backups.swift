@@ -11,7 +11,7 @@ import Recovering
 
 /// Repositories, and the backups of volumes in them. An extension of Docker's API.
 enum BackupRoute: SubjectRoute {
-    case repositories, addRepository, removeRepository, checkRepository
+    case repositories, addRepository, removeRepository, checkRepository, password
     case list, backUp, restore, storeCluster
     case draftKit, beginKit, endKit, saveState
     case coverage, checkCoverage, backUpCovered
@@ -22,6 +22,7 @@ enum BackupRoute: SubjectRoute {
         case (.post, ["repositories"]): self = .addRepository
         case (.delete, ["repositories"]): self = .removeRepository
         case (.post, ["repositories", "check"]): self = .checkRepository
+        case (.post, ["repositories", "password"]): self = .password
         case (.get, ["backups"]): self = .list
         case (.post, ["backups"]): self = .backUp
         case (.post, ["backups", "restore"]): self = .restore
@@ -44,6 +45,7 @@ enum BackupRoute: SubjectRoute {
         switch self {
         case .repositories: return try requests.repositories()
         case .addRepository: return try await requests.add(try await exchange.body(Docker.RepositoryCreate.self).value)
+        case .password: return try requests.password()
         case .removeRepository: return try await requests.removeRepository()
         case .checkRepository: return try requests.check()
         case .coverage: return try Reply.json(await requests.refreshed().coverage())

@@ -16,7 +16,7 @@ extension EngineAPI {
         (command.entrypoint, command.environment) = (asked.Entrypoint, asked.Env ?? [])
         (command.user, command.workingDirectory) = (asked.User, asked.WorkingDir)
         (command.hasTerminal, command.hasInput) = (asked.Tty ?? false, asked.OpenStdin ?? false)
-        command.usesInit = asked.Init ?? true
+        (command.usesInit, command.isPreDeploy) = (asked.Init ?? true, asked.PreDeploy ?? false)
         let (id, now) = (ServiceID(value: cluster.freshID()), cluster.now())
         var warnings: [String] = []
         try await write { tables in

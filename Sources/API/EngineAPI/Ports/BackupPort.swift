@@ -11,6 +11,8 @@ public protocol BackupPort: Sendable {
     /// - Throws: `notFound` if the location has no repository, `unauthenticated` for a wrong password.
     func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws
     func create(_ repository: BackupRepository) async throws
+    /// An SFTP repository with the login that ssh takes from this node's files; nil if it takes none, or none works alone.
+    func standalone(_ repository: BackupRepository) async throws -> BackupRepository?
     /// Whether the repository is a folder in the file system of this node's volumes.
     func sharesDisk(_ repository: BackupRepository) async throws -> Bool
 

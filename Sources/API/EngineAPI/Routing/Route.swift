@@ -34,7 +34,7 @@ enum Route: Sendable {
         "sources": [SourceRoute.self],
         "stacks": [
             StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self,
-            MaintenanceRoute.self, StackVariableRoute.self,
+            MaintenanceRoute.self, StackRestoreRoute.self, StackVariableRoute.self,
         ],
         "swarm": [
             SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,

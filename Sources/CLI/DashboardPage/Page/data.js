@@ -1,6 +1,6 @@
 // A stack's tab for its volumes, folders and backups. Only administrators see and make backups.
-/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, longField, onlyIf, put, read,
-   rowButton, scaled, section, table */
+/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, longField, onlyIf, post, put,
+   read, rowButton, scaled, section, table */
 /* exported dataTab */
 "use strict";
 const shownBackups = 20, backupSeconds = 6 * 3600;
@@ -29,11 +29,30 @@ function backUp(item, repositories, done) {
   });
 }
 
-const backupTable = () => table([
+// Without a backup, it undoes the last restore.
+function restoreStack(name, backup, done) {
+  const migrations = report => report.Migrations.map(step => `${step.Purpose}: ${step.Command}`);
+  act({
+    title: backup ? `Restore ${name}` : `Undo the last restore of ${name}`, verb: backup ? "Restore" : "Undo", path: "restore",
+    isHarmful: true, seconds: backupSeconds, done, wish: () => ({name, backup, isDryRun: false}),
+    same: () => command("stack", "restore", name, ...backup ? ["--at", shortBackup(backup)] : ["--undo"]),
+    async asksCost() {
+      const plan = await (await post("restore", {name, backup, isDryRun: true}, undefined, changeSeconds)).json();
+      return ["The stack stops, and starts on this data. Its present data is kept aside.",
+        ...plan.Data.map(item => `${shortVolume(item.Name)} on ${item.Node}: ${clock(item.Time)}`), ...plan.Warnings, ...migrations(plan)].join("\n");
+    },
+    waiting: () => "The cluster is restoring the data. It goes on if you close this.",
+    outcome: report => [[`${report.Status}. To undo this: ${command("stack", "restore", name, "--undo", String(report.Number))}`,
+      ...migrations(report)].join("\n"), report.Migrations.length ? "busy" : "good"],
+  });
+}
+
+const backupTable = restore => table([
   {title: "Time", text: row => clock(row.Time), mood: () => "name"}, {title: "Data", isLong: true, text: row => shortVolume(row.Volume)},
   field("Node", "Node"), {title: "Kind", text: row => (row.Scheduled ? "scheduled" : "manual") + (row.Live ? ", live" : "")},
   {title: "Size", text: row => row.Size === undefined ? "" : scaled(row.Size, 1000, ["B", "kB", "MB", "GB", "TB"])},
   longField("Repository", "Repository"), {title: "ID", text: row => shortBackup(row.ID)},
+  {title: "", parts: row => [rowButton("Restore stack", shortBackup(row.ID), () => restore(row.ID))]},
 ], "No backups were found.", row => row.Repository + row.ID);
 
 function dataTab({name}, closed) {
@@ -53,11 +72,12 @@ function dataTab({name}, closed) {
     {title: "", parts: item => onlyIf(data.repositories.length && (item.savedBy || !isFolder(item)), () =>
       rowButton("Back up", item.name, () => backUp(data.items.find(row => placeOf(row) === placeOf(item)), data.repositories, refresh)))},
   ], `Its services have no volumes${isAdmin() ? " or folders" : ""}.`, placeOf);
-  const list = backupTable(), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
+  const restore = backup => restoreStack(name, backup, refresh);
+  const list = backupTable(restore), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
   const [gaps, hint] = [0, 1].map(() => element("p", {className: "faint"}));
   const first = box("card", element("p", {}, "The cluster has no repository for backups yet. Add one on a manager:"),
     commandLine(command("volume", "repository", "add", "/mnt/backup")));
-  const saved = section("Backups", [], first, list, hint, line);
+  const undo = button("Undo restore", () => restore()), saved = section("Backups", [undo], first, list, hint, line);
   items.hidden = saved.hidden = list.hidden = true;
   async function showBackups(signal) {
     put(hint, "Reading the repositories…");
@@ -68,7 +88,7 @@ function dataTab({name}, closed) {
     list.hidden = false;
     put(problem, Warnings.join("\n"));
     put(hint, (Backups.length > shownBackups ? `These are the newest ${shownBackups} of ${Backups.length}. ` : "")
-      + (newest ? "This shows what a restore would do:" : ""));
+      + (newest ? "This shows what the restore of a single one would do:" : ""));
     put(line, newest ? command("volume", "restore", "--dry-run", "--at", shortBackup(newest.ID), `${itemOf(newest).node}/${newest.Volume}`) : "");
   }
   // There is no timer, because nodes measure their volumes and managers read the repositories for each answer.
@@ -83,6 +103,7 @@ function dataTab({name}, closed) {
       items.show(data.items);
       put(gaps, [...data.gaps, ...isAdmin() ? [] : ["Only administrators see bound folders, and list and make backups."]].join("\n"));
       [items.hidden, saved.hidden, first.hidden] = [false, !isAdmin() || !data.items.length, data.repositories.length > 0];
+      undo.hidden = !first.hidden;
       if (!saved.hidden && first.hidden) await showBackups(signal);
     } catch (error) {
       if (signal.aborted) return;

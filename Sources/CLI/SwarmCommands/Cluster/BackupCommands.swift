@@ -13,6 +13,8 @@ struct BackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Back up the cluster's state to a file or a repository",
         discussion: """
+            \(BackupChoices.saving)
+
             The backup contains certificates, join tokens, services, networks, secrets and configs, but no images or volumes. \
             It is encrypted: with the unlock key if managers are locked, else with a new key, which is printed once. With \
             --key-file, the key is stored in that file and used for later backups too.
@@ -77,6 +79,8 @@ struct RestoreCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore", abstract: "Restore a cluster from a backup, with this node as its only manager",
         discussion: """
+            \(BackupChoices.restoring)
+
             This node must not be part of a cluster. Workers return by themselves if the last managers that they knew include one \
             with this node's address; they forget a manager that leaves. On the others, run `swarmctl join --renew TOKEN` within an \
             hour. Their containers keep running. The tasks of the old managers start elsewhere: if one of these machines still runs, \
@@ -95,28 +99,22 @@ struct RestoreCommand: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "File written by `swarmctl backup`") var file: String?
     @Option(help: "Read the key from this file") var keyFile: String?
-    @Flag(help: "Restore even if managers of the old cluster are still running; with --kit, despite all checks")
-    var force = false
-    @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
-    @Option(help: "Address to listen on (default: 0.0.0.0:2377)") var listenAddr: String?
-    @Option(help: "Address for traffic between containers (default: the advertised one)") var dataPathAddr: String?
+    @Option(help: "Bring back the state, images and data with this file of `swarmctl kit create`") var kit: String?
+    @OptionGroup var manager: SoleManagerOptions
     @OptionGroup(title: "Recovery kit") var recovery: KitRestoreOptions
 
     func validate() throws {
-        if file == nil, recovery.kit == nil { throw ValidationError("Missing expected argument '<file>', or --kit") }
-        if recovery.kit != nil, file != nil || keyFile != nil {
+        if kit == nil, recovery.isGiven {
+            throw ValidationError("--drill, --dry-run, --at, --from and the other options of a recovery kit need --kit")
+        }
+        if file == nil, kit == nil { throw ValidationError("Missing expected argument '<file>', or --kit") }
+        if kit != nil, file != nil || keyFile != nil {
             throw ValidationError("--kit goes with neither a backup's file nor --key-file")
         }
     }
 
     func run(_ engine: EngineClient) async throws {
-        if let kit = recovery.kit {
-            var addresses = Docker.RecoveryRequest()
-            (addresses.AdvertiseAddr, addresses.ListenAddr, addresses.DataPathAddr) = (
-                advertiseAddr, listenAddr, dataPathAddr
-            )
-            return try await recovery.run(kit, addresses: addresses, force: force, engine)
-        }
+        if let kit { return try await recovery.run(kit, as: manager, engine) }
         let body = try Upload.body(of: file ?? "")
         if let file,
             (try? FileManager.default.attributesOfItem(atPath: file))?[.type] as? FileAttributeType == .typeRegular,
@@ -139,8 +137,11 @@ struct RestoreCommand: EngineCommand {
         }
         guard !key.isEmpty else { throw CommandFailure("no key was given on standard input") }
         let query =
-            [("advertiseaddr", advertiseAddr), ("listenaddr", listenAddr), ("datapathaddr", dataPathAddr)]
-            .compactMap { name, value in value.map { (name, $0) } } + (force ? [("force", "1")] : [])
+            [
+                ("advertiseaddr", manager.advertiseAddr), ("listenaddr", manager.listenAddr),
+                ("datapathaddr", manager.dataPathAddr),
+            ]
+            .compactMap { name, value in value.map { (name, $0) } } + (manager.force ? [("force", "1")] : [])
         let answer = try await engine.answer(
             "POST", ["swarm", "restore"], query, headers: [(BackupKey.header, key)], body: body)
         let bytes = try await answer.body.collect(upTo: ClientLimits.answerBytes)

@@ -12,7 +12,9 @@ import SwarmClient
 struct KitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "kit", abstract: "Back up everything, for a recovery with one file",
-        subcommands: [KitCreate.self, KitCheck.self, KitBackup.self, KitDisable.self])
+        subcommands: [
+            KitCreate.self, KitCheck.self, KitBackup.self, KitRestoreCommand.self, KitPassword.self, KitDisable.self,
+        ])
 
     static let path = ["swarm", "kit"]
 }
@@ -21,6 +23,8 @@ struct KitCreate: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Write a recovery kit, and begin the backups of state and data",
         discussion: """
+            \(BackupChoices.saving)
+
             The file has the repository's address, its credentials and the keys: all that `swarmctl restore --kit` needs. The \
             storage's variables, such as AWS_ACCESS_KEY_ID, are taken from the environment. Running the command again writes \
             the same kit, with new credentials if you give some. No other file is ever replaced.
@@ -50,6 +54,12 @@ struct KitCreate: EngineCommand {
         if dryRun { return Console.line("Nothing was changed.") }
         if kit != draft.Former { try write(kit, replacing: draft.Former != nil) }
         Console.line("The recovery kit is in \(file). It opens all data and secrets: keep it safe, on another machine.")
+        for own in Set([kit.repository, kit.stateRepository]) where own.sshKey.isEmpty && kit.Logins?[own.name] != nil {
+            Console.error(
+                "NOTE: the kit holds the private SSH key with which the manager's root logs in to \(own.name). If that key "
+                    + "opens other machines too, run this again with --identity and a key for the backups alone")
+        }
+        kit.warnOfNeeds()
         let added: Docker.RepositoryAdded = try await engine.post(KitCommand.path, [], kit)
         if let hint = added.Hint { Console.error("NOTE: " + hint) }
         let (data, state) = (kit.repository, kit.stateRepository)

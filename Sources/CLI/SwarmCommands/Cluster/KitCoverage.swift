@@ -28,6 +28,7 @@ struct KitCheck: EngineCommand {
                 KitCoverage.path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
         }
         try KitCoverage.print(answer, columns: [("LAST BACKUP", "LastBackup")], output)
+        kit?.warnOfNeeds()
         if let file, let time = answer.VerifiedAt {
             let text = "\(file) opens the state of \(BackupText.localTime(time))"
             if output.isTable, !output.quiet { Console.line(text) } else { Console.error(text) }
@@ -42,6 +43,8 @@ struct KitBackup: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Back up everything now",
         discussion: """
+            \(BackupChoices.saving)
+
             Saves all that the kit covers, and the volumes with x-backup.
 
             EXAMPLES

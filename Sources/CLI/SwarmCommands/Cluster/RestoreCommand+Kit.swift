@@ -9,9 +9,37 @@ import Primitives
 import StackClient
 import SwarmClient
 
+/// The options of all commands that restore a cluster.
+struct SoleManagerOptions: ParsableArguments {
+    @Flag(help: "Restore even if managers of the old cluster are still running; with a kit, despite all checks")
+    var force = false
+    @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
+    @Option(help: "Address to listen on (default: 0.0.0.0:2377)") var listenAddr: String?
+    @Option(help: "Address for traffic between containers (default: the advertised one)") var dataPathAddr: String?
+}
+
+struct KitRestoreCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore", abstract: "Bring back the whole cluster on a new machine; the same as `restore --kit`",
+        discussion: """
+            \(BackupChoices.restoring)
+
+            EXAMPLES
+              swarmctl kit restore shop.kit
+              swarmctl kit restore shop.kit --drill --at yesterday
+              swarmctl kit restore shop.kit --from /mnt/copy
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "File written by `swarmctl kit create`", completion: .file()) var file: String
+    @OptionGroup var manager: SoleManagerOptions
+    @OptionGroup var recovery: KitRestoreOptions
+
+    func run(_ engine: EngineClient) async throws { try await recovery.run(file, as: manager, engine) }
+}
+
 /// The options and the course of `restore --kit`.
 struct KitRestoreOptions: ParsableArguments {
-    @Option(help: "Bring back the state, images and data with this file of `swarmctl kit create`") var kit: String?
     @Flag(help: "Rehearse: write no backups, contact nobody, and give tasks no way out") var drill = false
     @Flag(help: "Only check the repository and show the plan") var dryRun = false
     @Option(help: "Use the last backups up to this time: yesterday, '2026-03-01 14:00', '3 hours ago'") var at: String?
@@ -19,7 +47,7 @@ struct KitRestoreOptions: ParsableArguments {
     @Option(help: "Keep the data of this lost machine for a node that joins with its host name") var keepFor: [String] =
         []
     @Option(help: "Do not restore this volume or folder") var without: [String] = []
-    @Option(help: "Read the storage's variables from this file, if the kit's are outdated") var envFile: String?
+    @OptionGroup var access: KitAccessOptions
 
     private static let path = ["swarm", "restore", "kit"]
     private static let pollInterval = Duration.milliseconds(200)
@@ -29,28 +57,22 @@ struct KitRestoreOptions: ParsableArguments {
         starting: Duration.seconds(300), mixed: Duration.seconds(30), waiting: Duration.seconds(5)
     )
 
+    var isGiven: Bool { drill || dryRun || at != nil || access.isGiven || !(backup + keepFor + without).isEmpty }
+
     func validate() throws {
-        if kit == nil, drill || dryRun || at != nil || envFile != nil || !(backup + keepFor + without).isEmpty {
-            throw ValidationError("--drill, --dry-run, --at, --backup, --keep-for, --without and --env-file need --kit")
-        }
         if backup.contains(where: { $0.count < BackupMoment.idCharacters }) {
             throw ValidationError("--backup takes an ID of at least \(BackupMoment.idCharacters) digits")
         }
     }
 
-    func run(_ file: String, addresses: Docker.RecoveryRequest, force: Bool, _ engine: EngineClient) async throws {
+    func run(_ file: String, as manager: SoleManagerOptions, _ engine: EngineClient) async throws {
         let began = ContinuousClock.now
-        var request = Docker.KitRestore(Kit: try KitFile(path: file))
-        (request.Addresses, request.Drill, request.DryRun, request.Force) = (addresses, drill, dryRun, force)
+        let kit = try KitFile(path: file)
+        var (request, addresses) = (Docker.KitRestore(Kit: try access.applied(to: kit)), Docker.RecoveryRequest())
+        (addresses.AdvertiseAddr, addresses.ListenAddr) = (manager.advertiseAddr, manager.listenAddr)
+        addresses.DataPathAddr = manager.dataPathAddr
+        (request.Addresses, request.Drill, request.DryRun, request.Force) = (addresses, drill, dryRun, manager.force)
         (request.Backups, request.KeepFor, request.Without) = (backup, keepFor, without)
-        if let envFile {
-            let access = try RepositoryOptions.parse(["--env-file=" + envFile])
-            let (old, new) = (request.Kit.Repository.Env, try access.request(for: request.Kit.Repository.Location).Env)
-            request.Kit.Repository.Env = (old ?? [:]).merging(new ?? [:]) { $1 }
-            if request.Kit.StateRepository?.Env == old {
-                request.Kit.StateRepository?.Env = (old ?? [:]).merging(new ?? [:]) { $1 }
-            }
-        }
         if let at, !BackupMoment.isNewest(at) {
             guard case .until(let time) = try BackupMoment(at, now: Clock.wallTime, offset: BackupText.offset(at:))
             else {
@@ -60,8 +82,12 @@ struct KitRestoreOptions: ParsableArguments {
         }
         let interruption = await CommandInterruption { "interrupted: run the same command again to go on" }
         defer { interruption.end() }
-        let isNew = try await send(request, engine)
-        if dryRun { return Console.line("\nThis was a dry run: nothing was changed.") }
+        let plan = try await send(request, engine)
+        let (isNew, migrations) = (plan != nil, plan?.Migrations ?? [])
+        if dryRun {
+            show(migrations + (plan?.Steps ?? []), file)
+            return Console.line("\nThis was a dry run: nothing was changed.")
+        }
         if isNew {
             Console.line("The cluster has started after \(Humanize.seconds(.now - began)); waiting for its services")
         }
@@ -70,11 +96,15 @@ struct KitRestoreOptions: ParsableArguments {
         Console.line(
             "\nThe \(isNew ? "" : "rest of the ")\(drill ? "drill" : "recovery") took \(Humanize.seconds(.now - began)): "
                 + "\(progress.Services - open.count) of \(progress.Services) services are back.")
-        for (name, reason) in open.sorted(by: <) { Console.line("  \(name): \(BackupText.printable(named(reason)))") }
+        for (name, reason) in open.sorted(by: <) {
+            Console.line("  \(name): \(BackupText.printable(named(reason, file)))")
+        }
+        let place = request.Kit.repository.name
+        let hasMoved = place != kit.repository.name || request.Kit.stateRepository.name != kit.stateRepository.name
         let renewal = Docker.Remedy(
-            "Put the new credentials into the kit", "swarmctl", "kit", "create", file, "--to",
-            request.Kit.repository.name)
-        show(progress.Steps + (envFile == nil || drill ? [] : [renewal]))
+            hasMoved ? "Write a kit for the new place" : "Put the new credentials into the kit", "swarmctl", "kit",
+            "create", hasMoved ? file + ".new" : file, "--to", place)
+        show(migrations + progress.Steps + (!drill && (access.isGiven || hasMoved) ? [renewal] : []), file)
         if !progress.Faults.isEmpty {
             throw CommandFailure(progress.Faults.map(BackupText.printable).joined(separator: "\n"))
         }
@@ -83,9 +113,9 @@ struct KitRestoreOptions: ParsableArguments {
         }
     }
 
-    /// - Returns: false if an earlier run has started the cluster.
-    private func send(_ request: Docker.KitRestore, _ engine: EngineClient) async throws -> Bool {
-        var (lines, reason, hasPlan) = (JSONLines(), "", false)
+    /// - Returns: nil if an earlier run has started the cluster.
+    private func send(_ request: Docker.KitRestore, _ engine: EngineClient) async throws -> Docker.KitPlan? {
+        var (lines, reason, plan) = (JSONLines(), "", Docker.KitPlan?.none)
         do {
             let body = HTTPClientRequest.Body.bytes(ByteBuffer(bytes: try DockerJSON.encode(request)))
             for try await piece in try await engine.stream(
@@ -93,8 +123,8 @@ struct KitRestoreOptions: ParsableArguments {
             {
                 for bytes in lines.add(piece.readableBytesView) {
                     let line = try DockerJSON.decode(Docker.KitRestoreLine.self, answer: bytes)
-                    if line.Done == true { return hasPlan }
-                    if line.Plan != nil { hasPlan = true }
+                    if line.Done == true { return plan }
+                    plan = line.Plan ?? plan
                     if line != .init() { try show(line) }
                 }
             }
@@ -140,22 +170,25 @@ struct KitRestoreOptions: ParsableArguments {
             if !dryRun { Console.line("") }
         }
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
-        if dryRun { show(plan.Steps) }
+        // The wait for a service that lacks its migration takes minutes, and the user may end it.
+        for step in plan.Migrations ?? [] where !dryRun {
+            Console.warning(BackupAnswer.withLocalTimes("\(step.Purpose): \(step.Command)"))
+        }
     }
 
-    private func show(_ steps: [Docker.Remedy]) {
+    private func show(_ steps: [Docker.Remedy], _ file: String) {
         if !steps.isEmpty { Console.line(dryRun ? "\nLeft to do afterwards:" : "\nLeft to do:") }
         for step in steps {
-            Console.line("  - \(BackupText.printable(step.Purpose))\(step.Command.isEmpty ? "." : ":")")
+            Console.line("  - \(BackupAnswer.withLocalTimes(step.Purpose))\(step.Command.isEmpty ? "." : ":")")
             for command in step.Command.split(separator: "\n") {
-                Console.line("      " + BackupText.printable(named(String(command))))
+                Console.line("      " + BackupText.printable(named(String(command), file)))
             }
         }
     }
 
     /// swarmd does not know the file's name.
-    private func named(_ text: String) -> String {
-        text.replacing("--kit FILE", with: Docker.Remedy("", "--kit", kit ?? "").Command)
+    private func named(_ text: String, _ file: String) -> String {
+        text.replacing("--kit FILE", with: Docker.Remedy("", "--kit", file).Command)
     }
 
     private func awaitServices(_ engine: EngineClient) async throws -> Docker.KitProgress {

@@ -45,6 +45,8 @@ enum CommandScope: Hashable {
             case (.container(let name, _), _), (_, .container(let name, _)): self = .container(name)
             default: self = .node
             }
+        case is KitRestoreCommand: self = .node
+        case let password as KitPassword where password.file != nil: self = .node
         case is NetworkRefused: self = .cluster
         case let check as NetworkCheck: self = check.all ? .cluster : .node
         case let list as VolumeList: self = list.cluster || list.backups ? .cluster : .node

@@ -31,13 +31,17 @@ struct ServiceRun: EngineCommand {
     @Option(name: .shortAndLong, help: "Working directory in the container") var workdir: String?
     @Option(help: "Program that replaces the entrypoint; '' for none") var entrypoint: String?
     @Flag(help: "Run the command as process 1, without an init that passes signals to it") var noInit = false
+    @Flag(help: "Run the service's x-pre-deploy again, as after a restore") var preDeploy = false
     @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String?
     @Argument(parsing: .postTerminator, help: "Command and its arguments") var command: [String] = []
 
     mutating func validate() throws {
         if service == nil, command.count == 1 { service = command.removeFirst() }
         guard let service else { throw ValidationError("the name of the service is missing") }
-        guard command.isEmpty else {
+        if preDeploy, !command.isEmpty || entrypoint != nil {
+            throw ValidationError("--pre-deploy goes with neither a command nor --entrypoint")
+        }
+        guard command.isEmpty, !preDeploy else {
             if wait.detach { throw ValidationError("a command ends with its client, so --detach works only for jobs") }
             return
         }
@@ -49,7 +53,7 @@ struct ServiceRun: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         guard let service else { return }
-        if command.isEmpty { return try await runJob(service, engine) }
+        if command.isEmpty, !preDeploy { return try await runJob(service, engine) }
         do {
             try ExitCode.pass(try await runCommand(of: service, engine))
         } catch var failure as CommandFailure {
@@ -64,6 +68,7 @@ struct ServiceRun: EngineCommand {
         var request = Docker.ServiceRunRequest()
         (request.Cmd, request.User, request.WorkingDir) = (command, user, workdir)
         (request.Tty, request.OpenStdin, request.Init) = (tty, interactive, !noInit)
+        request.PreDeploy = preDeploy ? true : nil
         request.Entrypoint = entrypoint.map { [$0] }
         request.Env = try EnvironmentOption.values(env, files: [], Surroundings.current)
         let id = try await engine.service(orKey: service, for: .execute).service.ID

@@ -14,6 +14,8 @@ struct VolumeBackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Back up a volume now",
         discussion: """
+            \(BackupChoices.saving)
+
             The volume's x-backup settings apply. Without them, its containers are frozen for at most 10 seconds. Keep rules \
             never remove this backup.
 
@@ -47,6 +49,8 @@ struct VolumeRestoreCommand: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore", abstract: "Restore a volume from a backup",
         discussion: """
+            \(BackupChoices.restoring)
+
             An existing volume must be unused, and is kept under another name. If the volume's node is down, it is restored on \
             another one, where its tasks continue. NODE/NAME chooses that node.
 

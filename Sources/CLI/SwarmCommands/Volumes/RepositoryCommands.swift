@@ -46,6 +46,38 @@ struct RepositoryOptions: ParsableArguments {
     @Option(help: "Trust the certificates in this PEM file") var cacert: String?
     @Flag(help: "Use each node's cloud role instead of credentials") var machineRole = false
 
+    static let locationVariable = "RESTIC_REPOSITORY"
+
+    /// Also reads the files for a shell that users of restic have, with `export` and quotation marks.
+    static func variables(in path: String) throws -> [String: String] {
+        let here = Surroundings.current
+        let text = try here.contents(path)
+        var found: [String: String]
+        if text.split(whereSeparator: \.isNewline).contains(where: { $0.contains(/^\s*export\s/) }) {
+            do throws(ComposeError) {
+                let read = try ComposeLoader.variables(inEnvironmentFiles: [
+                    ComposeFile(name: path, bytes: Array(text.utf8))
+                ])
+                for warning in read.warnings { Console.warning("\(warning)") }
+                found = read.variables
+            } catch { throw CommandFailure(error.description) }
+        } else {
+            found = try FlagValue.pairs(
+                FlagValue.environment(try EnvironmentFile.lines(of: text, at: path), own: here.environment))
+        }
+        if let file = found.removeValue(forKey: "RESTIC_PASSWORD_FILE") {
+            found[BackupRepositories.passwordVariable] = try password(in: file)
+        }
+        return found
+    }
+
+    /// restic strips white space from a password file too.
+    static func password(in path: String) throws -> String {
+        let password = String(try Surroundings.current.contents(path).stripped)
+        if password.isEmpty { throw CommandFailure("the password file \(path) is empty") }
+        return password
+    }
+
     /// - Parameter other: a second location of the command, which takes the options that fit only its storage.
     func request(for location: String, besides other: String? = nil) throws -> Docker.RepositoryCreate {
         func isMeant(_ fits: (StorageBackend) -> Bool) -> Bool {
@@ -56,17 +88,13 @@ struct RepositoryOptions: ParsableArguments {
         var request = BackupRepositories.request(for: location, environment: machineRole ? [:] : here.environment)
         request.Password = here.environment[BackupRepositories.passwordVariable]
         if let envFile {
-            var given = try FlagValue.pairs(
-                FlagValue.environment(try EnvironmentFile.read(envFile), own: here.environment))
+            var given = try Self.variables(in: envFile)
+            given[Self.locationVariable] = nil
             request.Password = given.removeValue(forKey: BackupRepositories.passwordVariable) ?? request.Password
             // The file is complete: a session token from the environment would not fit its key.
             request.Env = given
         }
-        if let passwordFile {
-            // restic strips white space from a password file too.
-            request.Password = String(try here.contents(passwordFile).stripped)
-            if request.Password == "" { throw CommandFailure("the password file \(passwordFile) is empty") }
-        }
+        if let passwordFile { request.Password = try Self.password(in: passwordFile) }
         if isMeant({ $0 == .sftp }) {
             request.SSHKey = try identity.map(here.contents)
             request.KnownHosts = try knownHosts.map(here.contents)

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A restic repository with the credentials that open it. The API returns them only in a recovery kit.
+/// A restic repository with the credentials that open it. The API returns them only to administrators.
 public struct BackupRepository: Hashable, Sendable {
     /// In restic's notation, such as `s3:host/bucket/path`. A REST server's may contain a password.
     public var location: String

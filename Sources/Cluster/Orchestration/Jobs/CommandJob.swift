@@ -18,6 +18,8 @@ public struct CommandJob: Sendable {
     public var hasInput = false
     /// As pid 1, most programs would ignore ctrl-c.
     public var usesInit = true
+    /// Runs the service's `x-pre-deploy` in place of ``command``.
+    public var isPreDeploy = false
 
     public init(_ command: [String]) { self.command = command }
 
@@ -26,12 +28,15 @@ public struct CommandJob: Sendable {
         -> (job: Service, warnings: [String])
     {
         if let refusal = StoredFeature.refusal(of: [.commandLease], in: tables) { throw refusal }
-        guard !command.isEmpty else { throw Failure(.invalidArgument, "the command is missing") }
+        guard let hook = isPreDeploy ? tables.preDeployHook(of: service.spec) : ServiceProcedure.Hook() else {
+            throw Failure(.failedPrecondition, "\(service.spec.name) was deployed without x-pre-deploy")
+        }
+        guard isPreDeploy || !command.isEmpty else { throw Failure(.invalidArgument, "the command is missing") }
         guard !service.spec.isHook else {
             throw Failure(.invalidArgument, "\(service.spec.name) is a temporary job: name its service")
         }
         let replica = tables.firstReplica(of: service, now: now)
-        var spec = self.spec(id, for: service, like: replica)
+        var spec = self.spec(id, for: service, like: replica, from: hook)
         if let node = try tables.nodeWithData(of: replica, service) {
             spec.task.placement.constraints.append(Constraint(key: .nodeID, .equal(node.description)))
         }
@@ -43,12 +48,14 @@ public struct CommandJob: Sendable {
         return (job, warnings)
     }
 
-    private func spec(_ id: ServiceID, for service: Service, like replica: ClusterTask) -> ServiceSpec {
+    private func spec(
+        _ id: ServiceID, for service: Service, like replica: ClusterTask, from base: ServiceProcedure.Hook
+    ) -> ServiceSpec {
         var source = service.spec
         source.task = replica.specWithOwnNames
-        var hook = ServiceProcedure.Hook()
-        (hook.command, hook.entrypoint) = (command, entrypoint ?? [])
-        hook.environment = environment.map(ContainerSpec.literal(variable:))
+        var hook = base
+        if !isPreDeploy { (hook.command, hook.entrypoint) = (command, entrypoint ?? []) }
+        hook.environment += environment.map(ContainerSpec.literal(variable:))
         var spec = hook.job(for: source, hasTasks: false)
         let suffix = "_run-" + String(id.description.suffix(Self.suffixCharacters))
         spec.name = String(source.name.prefix(ModelLimits.serviceNameCharacters - suffix.count)) + suffix
@@ -74,6 +81,11 @@ public struct CommandJob: Sendable {
 }
 
 extension ClusterTables {
+    /// The `x-pre-deploy` in the last revision of the service's stack.
+    package func preDeployHook(of spec: ServiceSpec) -> ServiceProcedure.Hook? {
+        spec.stack.flatMap { revisions(of: .stack($0)).last }?.procedures.first { $0.service == spec.name }?.hook
+    }
+
     /// The jobs of the commands that run for a service.
     public func commands(of service: ServiceID) -> [Service] {
         services.sorted.filter { $0.job?.lease?.service == service }

@@ -59,10 +59,15 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
     ) -> [ClusterTask] {
         nextAttempt = nil
         var release = VolumeRelease(tables)
+        let restored = tables.cluster?.openRestore.flatMap { $0.holdsTasks ? $0.stack : nil }
         let removed = Set(tasks.lazy.map(\.serviceID)).filter { tables.services[$0] == nil }
         return tasks.filter { task in
             // A removed service's task has no tie to its volumes any more, and would create empty ones elsewhere.
             if removed.contains(task.serviceID) { return false }
+            if let restored, tables.services[task.serviceID]?.spec.stack == restored {
+                batch.explain(task, "it waits for the end of `swarmctl stack restore \(restored)`", now: now)
+                return false
+            }
             if let text = tables.recoveryWait(of: task) {
                 batch.explain(task, text, now: now)
                 return false
@@ -115,7 +120,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             case (.node, _), (_, .node), (.service, nil), (nil, .service), (.volume, _): mayHaveRoom = true
             case (.cluster(let before), .cluster(let after)):
                 if before.transfers != after.transfers || before.leases != after.leases { mayHaveRoom = true }
-                if before.awaited != after.awaited { mayHaveRoom = true }
+                if before.awaited != after.awaited || before.openRestore != after.openRestore { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
                 // These settings determine the tasks' affinities and their ties to volumes, and whether they start first.
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie

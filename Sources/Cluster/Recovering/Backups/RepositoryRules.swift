@@ -11,11 +11,11 @@ extension ClusterTables {
         throw Failure(.notFound, "the cluster has no repository \(name): run `swarmctl volume repository add \(name)`")
     }
 
-    public func onlyRepository() throws -> BackupRepository {
+    public func onlyRepository(option: String = "--to") throws -> BackupRepository {
         let all = try allRepositories()
         guard all.count == 1 else {
             let names = all.map(\.name).joined(separator: ", ")
-            throw Failure(.invalidArgument, "the cluster has several repositories: name one of \(names) with --to")
+            throw Failure(.invalidArgument, "the cluster has several repositories: name one of \(names) with \(option)")
         }
         return all[0]
     }

@@ -86,6 +86,11 @@ public struct RestorePlanning: Sendable {
             replacesCopy: lost != nil || tables.holders(ofVolume: name).isEmpty)
         warnings += liveNotes(backup, earlier) + momentNotes(backup, earlier, all)
         warnings += consequences(of: restore, lost: lost) + copyNotes(of: restore)
+        var data = LostData()
+        (data.name, data.savedAt) = (name, backup.time)
+        data.services = tables.coverage(on: lost ?? node).filter { $0.name == name }.flatMap(\.services).map(
+            \.spec.name)
+        warnings += tables.migrations(missedBy: [data]).map { "\($0.text): `\($0.command)`" }
         return Plan(restore: restore, lost: lost, warnings: warnings, companions: companions(of: backup, in: all))
     }
 

@@ -116,6 +116,18 @@ struct BackupAdapter: BackupPort {
         return try await ask(NodeCalls.restoreVolume, order, of: restore.node, progress)
     }
 
+    func send(_ order: RestoreOrder, to node: Node) async throws {
+        _ = try await ask(NodeCalls.restoreVolume, order, of: node) { _ in }
+    }
+
+    func standalone(_ repository: BackupRepository) async throws -> BackupRepository? {
+        for variant in try await repository.withLoginsOfThisNode()
+        where try await variant.logsIn(stateFolder: daemon.folder.path, runFolder: daemon.settings.run) {
+            return variant
+        }
+        return nil
+    }
+
     private func runtime() throws -> NodeRuntime {
         guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is not part of a swarm") }
         return runtime

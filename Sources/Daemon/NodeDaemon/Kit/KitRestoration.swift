@@ -45,7 +45,8 @@ struct KitRestoration: Sendable {
         backups = try await listed
         if request.Kit.StateRepository != nil { _ = try await port.backups(in: request.Kit.stateRepository) }
         var unreadable: Set<String> = []
-        for other in saved.cluster?.repositories ?? [] where other.name != request.Kit.repository.name {
+        let (place, former) = (request.Kit.repository.name, saved.cluster?.kit?.repository)
+        for other in saved.cluster?.repositories ?? [] where other.name != place && other.name != former {
             do { backups += try await port.backups(in: other) } catch {
                 unreadable.insert(other.name)
                 warnings.append("the backups in \(other.name) are left out: \(error)")
@@ -54,6 +55,16 @@ struct KitRestoration: Sendable {
         backups = backups.filter { $0.time <= until ?? $0.time }.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
         recovery.data = try select(request, unreadable: unreadable)
         guard var cluster = restoring.tables.cluster else { return }
+        if let former, former != place {
+            let users = saved.users(ofRepository: former)
+            warnings.append("the backups come from \(place), which takes the place of \(former)")
+            if users.isEmpty {
+                cluster.repositories.removeAll { $0.name == former }
+            } else {
+                warnings.append(
+                    "x-backup of \(users.joined(separator: ", ")) still names \(former): change it, and deploy")
+            }
+        }
         cluster.begin(recovery, from: try request.Kit.kit(), repository: request.Kit.repository)
         if request.Force == true || request.DryRun == true, !recovery.isDrill,
             let address = await Daemon.answering(SoleManager(saved).lost(besides: nil))

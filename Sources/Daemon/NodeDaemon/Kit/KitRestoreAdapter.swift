@@ -47,10 +47,18 @@ final class KitRestoreAdapter: KitRestorePort {
                     + "them for a drill, or add --force to keep them under another name")
         }
         plan.warnings += occupied.map { "this machine has \($0.name) already, which is kept under another name" }
+        for item in plan.local {
+            // A member's dry run stands in for another machine.
+            do { try item.checkReplaceable() } catch  where daemon.runtime != nil {
+                if item.data.isFolder { plan.warnings.append("a machine like this one \(error)") }
+            }
+        }
         var line = Docker.KitRestoreLine()
         line.Plan = .init(
             plan.restoring.tables, local: plan.local.map(\.data), images: plan.manifest.images.count,
             warnings: plan.warnings)
+        line.Plan?.Migrations = Docker.Remedy.migrations(
+            missedBy: plan.local.map(\.data) + plan.restoring.tables.lostData, in: plan.saved)
         report(line)
         if request.Force != true { try plan.checkRoom(stateFolder: daemon.folder.path) }
         if request.DryRun == true { return try await check(request.Kit) }
@@ -87,6 +95,7 @@ final class KitRestoreAdapter: KitRestorePort {
                 if probesManagers { group.addTask { try await Self.checkGone(plan.saved) } }
                 group.addTask {
                     try await plan.store.restoreImages(plan.snapshot, plan.manifest) { _ in }
+                    try await plan.store.tagImages(of: plan.manifest, in: plan.saved)
                     if !plan.manifest.images.isEmpty { report(.init("Downloaded the images and shipped files")) }
                 }
                 for (index, (item, staging)) in staged.sorted(by: { $0.0.data.bytes > $1.0.data.bytes }).enumerated() {

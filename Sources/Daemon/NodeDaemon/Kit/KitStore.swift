@@ -80,7 +80,11 @@ struct KitStore: Sendable {
             throw Failure(
                 .failedPrecondition,
                 "\(name) refuses the kit's credentials, or has another host key: `restore --kit` takes newer "
-                    + "credentials with --env-file")
+                    + "credentials with --env-file, --identity and --known-hosts")
+        } catch let failure as Failure where [.notFound, .unavailable, .deadlineExceeded].contains(failure.code) {
+            let option = kit.stateRepository == nil ? "--from" : "--state-from"
+            throw Failure(
+                failure.code, "\(failure). If it has moved, `restore --kit` takes its new place with \(option)")
         }
         throw Failure(.notFound, "\(name) has no state that was saved for this kit: use the kit that was made last")
     }
@@ -108,9 +112,28 @@ struct KitStore: Sendable {
         }
     }
 
+    /// Gives this node the names of the services' pushed images, as the machine that built them had.
+    func tagImages(of manifest: KitManifest, in saved: ClusterTables) async throws {
+        let used = Set(saved.services.sorted.compactMap { HostlessImageName($0.spec.task.container.image)?.repository })
+        for image in saved.cluster?.images ?? [] where used.contains(image.repository) && !image.isReferrerTag {
+            let (pinned, name) = ("\(image.repository)@\(image.digest)", "\(image.repository):\(image.tag)")
+            guard manifest.images.contains(pinned), saved.cluster?.image(named: name) == image else { continue }
+            do {
+                try await daemon.machine.images.store().tag(pinned, as: try ImageReference(parsing: name))
+            } catch let failure as Failure where failure.code == .notFound {
+                // An image for another platform is not unpacked here.
+            }
+        }
+    }
+
     /// Opens both repositories and the newest state.
     func verify() async throws -> KitManifest {
         let states = try await states()
+        for login in (file.Logins ?? [:]).values.map({ BackupRepository($0, addedAt: .zero) })
+        where try await !login.logsIn(stateFolder: daemon.folder.path, runFolder: daemon.settings.run) {
+            throw Failure(
+                .failedPrecondition, "the file's SSH keys no longer fit \(login.name): run `swarmctl kit create` again")
+        }
         if kit.stateRepository != nil { try await restic(file.repository).open() }
         return try await read(states[states.count - 1].id).manifest
     }

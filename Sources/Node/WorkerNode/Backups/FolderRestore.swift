@@ -29,14 +29,38 @@ public struct FolderRestore: Sendable {
         return try DiskRoom(at: "/" + names.joined(separator: "/")).usableBytes
     }
 
-    /// Creates an empty folder next to the path, in place of that of an interrupted restore.
-    public func makeStaging() throws -> String {
+    func checkReplaceable() throws {
         if File.exists(path), !BackupFolder.sharesFileSystem(path, parent) {
             throw Failure(
                 .failedPrecondition,
                 "cannot restore \(path), which is a mount point or leads to another disk: mount that disk at \(parent) "
                     + "or above instead")
         }
+    }
+
+    /// Gives a folder next to the path its name. It also completes an interrupted swap.
+    func swap(for source: String, keepingAs aside: String) throws {
+        if isConfined { try ConfinedBind.prepare(parent, creates: false) }
+        do throws(Errno) {
+            if isConfined { _ = try File.open(source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) }
+            if !File.exists(aside) {
+                // A deleted folder leaves an empty one aside, which shows that the swap has begun.
+                if !File.exists(path) { try File.createFolders(path) }
+                guard rename(path, aside) == 0 else { throw Errno.current }
+            }
+            guard rename(source, path) == 0 else { throw Errno.current }
+            try File.synchronizeFolder(of: path)
+        } catch { throw Failure(.failedPrecondition, "cannot put \(source) in place of \(path): \(error)") }
+    }
+
+    func discard(_ download: String) throws {
+        if isConfined { try ConfinedBind.prepare(parent, creates: false) }
+        try File.removeTree(download)
+    }
+
+    /// Creates an empty folder next to the path, in place of that of an interrupted restore.
+    public func makeStaging() throws -> String {
+        try checkReplaceable()
         if isConfined { try ConfinedBind.prepare(parent, creates: true) }
         let staging = "\(parent)/.\(name).restoring"
         do throws(Errno) {

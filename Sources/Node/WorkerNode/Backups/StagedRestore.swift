@@ -18,10 +18,15 @@ public struct StagedRestore: Sendable {
 
     public var path: String { data.isFolder ? name : "\(volumes.folders.path)/\(name)" }
 
-    public func makeStaging() throws -> String {
+    public func checkReplaceable() throws {
+        try folder?.checkReplaceable()
         if let user = volumes.users(of: name).first {
             throw Failure(.conflict, "the volume \(name) is in use here: run `swarmctl rm --force \(user.name)`")
         }
+    }
+
+    public func makeStaging() throws -> String {
+        try checkReplaceable()
         return try folder?.makeStaging() ?? volumes.stagingFolder()
     }
 

@@ -325,6 +325,18 @@ public final class VolumeBackups: Sendable {
         -> BackupProgress
     {
         let name = order.volume
+        if order.action != .whole {
+            try await turns.take("stack restore") { [self] in try await perform(order, report: report) }
+            if order.action == .swap || order.action == .revert, !name.hasPrefix("/") {
+                await transfers.restartSending(of: name)
+                update { $0.known.insert(name) }
+                await worker.heartbeat()
+            }
+            // A snapshot marks the last message, and an undo has none.
+            var result = BackupProgress()
+            result.snapshot = order.source
+            return result
+        }
         if name.hasPrefix("/") { return try await restoreFolder(order, report: report) }
         try VolumeName.check(name)
         let existing = try volumes.folders.find(name)

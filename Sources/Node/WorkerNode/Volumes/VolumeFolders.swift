@@ -229,9 +229,9 @@ extension VolumeFolders {
     }
 
     /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data, its identity and the user's labels.
-    func keepAside(_ volume: Volume, now: Timestamp) throws(Failure) -> Volume {
+    func keepAside(_ volume: Volume, as name: String? = nil, now: Timestamp) throws(Failure) -> Volume {
         let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
-        let base = "\(VolumeFolders.asidePrefix(of: volume.name))\(stamp)"
+        let base = name ?? "\(VolumeFolders.asidePrefix(of: volume.name))\(stamp)"
         var kept = volume
         kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
         kept.mountpoint = data(kept.name)

@@ -12,6 +12,8 @@ public struct KitFile: Codable, Hashable, Sendable {
     public var Key: String
     public var Repository: Docker.RepositoryCreate
     public var StateRepository: Docker.RepositoryCreate?
+    /// By name, the SFTP repositories with the login that the manager has from its own files. The cluster stores none.
+    public var Logins: [String: Docker.RepositoryCreate]?
 
     public init(_ kit: RecoveryKit, repository: BackupRepository, cluster: ClusterID) {
         (Cluster, ID, CreatedAt, Key) = (cluster.description, kit.id, kit.createdAt.rfc3339, kit.key.description)

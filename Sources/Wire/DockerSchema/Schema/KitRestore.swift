@@ -48,6 +48,8 @@ extension Docker {
         public var Services = 0, Secrets = 0, Users = 0, Certificates = 0, Images = 0
         public var Data: [Item] = []
         public var Warnings: [String] = []
+        /// Those that have run after the backups, with the commands that repeat them.
+        public var Migrations: [Remedy]?
         public var Steps: [Remedy] = []
 
         public init() {}

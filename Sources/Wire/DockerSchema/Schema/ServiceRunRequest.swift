@@ -12,6 +12,8 @@ extension Docker {
         public var OpenStdin: Bool?
         /// True by default.
         public var Init: Bool?
+        /// Runs the service's `x-pre-deploy` in place of `Cmd`.
+        public var PreDeploy: Bool?
         public init() {}
     }
 }

@@ -84,6 +84,8 @@ import Testing
         "GET /swarm/reboot",
         "GET /swarm/network/check", "GET /swarm/volumes/drain", "POST /swarm/volumes/move",
         "POST /swarm/volumes/cancel",
+        "GET /stacks/shop/restore", "POST /stacks/shop/restore", "DELETE /stacks/shop/restore",
+        "POST /swarm/repositories/password",
         "DELETE /swarm/volumes/folders",
         "POST /swarm/volumes/use", "POST /swarm/repositories", "DELETE /swarm/repositories",
         "GET /swarm/coverage", "POST /swarm/coverage/check", "POST /swarm/coverage/backup",

@@ -190,6 +190,8 @@ import Testing
         try check("RestartCondition", RestartCondition.self)
         try check("WriterLease.Phase", WriterLease.Phase.self)
         try check("UnguardedPorts.Tool", UnguardedPorts.Tool.self)
+        try check("StackRestore.Phase", StackRestore.Phase.self)
+        try check("RestoreAction", RestoreAction.self)
         try check("NodeRole", NodeRole.self)
         try check("NodeAvailability", NodeAvailability.self)
         try check("NodeState", NodeState.self)

@@ -296,7 +296,7 @@ extension NodeVolumes {
     }
 
     /// The caller must hold the name's lock in `turns`.
-    private func delete(_ volume: Volume) async throws {
+    func delete(_ volume: Volume) async throws {
         try checkUnused(volume.name)
         defer { if !File.exists(folders.data(volume.name)) { report("destroy", volume) } }
         try await OwnThread.run("volumes") { [folders] in try folders.remove(volume.name) }
@@ -306,13 +306,15 @@ extension NodeVolumes {
     ///
     /// - Returns: its new name.
     @discardableResult
-    func keepAside(_ volume: Volume) throws(Failure) -> String {
+    func keepAside(_ volume: Volume, as name: String? = nil) throws(Failure) -> String {
         try checkUnused(volume.name)
         guard volume.definition.isFolder else {
             throw Failure(.conflict, "this node has a volume \(volume.name) with a driver or options: remove it first")
         }
         let dataTime = catalog.copy(of: volume.name)?.dataTime
-        let kept = try identities.renaming { () throws(Failure) in try folders.keepAside(volume, now: Clock.wallTime) }
+        let kept = try identities.renaming { () throws(Failure) in
+            try folders.keepAside(volume, as: name, now: Clock.wallTime)
+        }
         report("destroy", volume)
         report("create", kept)
         // Users choose between aside volumes by their times, and a copy is older than its original.
