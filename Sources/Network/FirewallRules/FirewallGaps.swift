@@ -36,12 +36,13 @@ extension HostFirewall {
 
     /// The rules that block all link-local addresses, and with them the one behind which the tasks are.
     public var rulesAgainstNodeAddress: [String] {
-        reached(from: bases("forward")).flatMap { chain in
+        let forward = reached(from: bases("forward")).flatMap { chain -> [String] in
             let lines = chain.lines.filter { line in
                 line.rules.contains { blocks($0, in: chain) && $0.selectsLinkLocalAddresses }
             }
             return lines.map { "\(chain.name): \($0.text)" }
         }
+        return forward + outputRulesAgainstNodeAddress.filter { !forward.contains($0) }
     }
 
     /// Whether the rule drops, or leads to a chain that only logs and drops.

@@ -89,7 +89,7 @@ struct FirewallRule: Hashable {
     }
 
     /// The members of `a`, `a,b` or `{ "a", "b" }`.
-    private static func elements(of value: String) -> [String] {
+    static func elements(of value: String) -> [String] {
         let bare: String = value.filter { !"{}\"".contains($0) }
         return bare.split(separator: ",").map { $0.split(separator: " ").joined(separator: " ") }
     }

@@ -29,7 +29,8 @@ extension HostFirewall {
     /// The tables that drop forwarded traffic by default, and have no rule for the node's link.
     public func closedTables(owned: Bool) -> [String] {
         let prepared = chains.values.filter { chain in
-            !chain.own.isEmpty || chain.lines.contains { $0.rules.contains(where: \.namesLink) }
+            chain.own.contains { !$0.rule.text.hasPrefix(Self.toNode) }
+                || chain.lines.contains { $0.rules.contains(where: \.namesLink) }
         }
         let dropping = bases("forward").filter { $0.isOwned == owned && dropsByDefault($0) }
         return Set(dropping.map(\.table)).subtracting(prepared.map(\.table)).sorted()
@@ -51,7 +52,7 @@ extension HostFirewall {
     }
 
     private func wantedRules(_ order: Order) -> [String: [OwnRule]] {
-        var wanted: [String: [OwnRule]] = [:]
+        var wanted = outputExemptions
         for base in bases("forward") {
             let user = reached(from: [base]).first { $0.isUserChain }
             if order == .last, let user { wanted[user.name] = exemptions(in: user) }

@@ -202,7 +202,9 @@ extension HostFirewall.Chain {
         // Saved and restored with iptables, swarmd's rules are recognized only by their form.
         let hidden = isUserChain || hook == "forward" ? all.filter { $0.author == .hidden }.map(\.text) : []
         let pair = HostFirewall.accepts.allSatisfy { hidden.contains($0) } ? HostFirewall.accepts : []
-        let exemptions = ["accept", "return"].map { "\(HostFirewall.taskSource) \($0)" }
+        let exemptions = ["accept", "return"].flatMap {
+            ["\(HostFirewall.taskSource) \($0)", "\(HostFirewall.toNode) \($0)"]
+        }
         for line in all {
             let isRestored = line.author == .hidden && (pair + exemptions).contains(line.text)
             if isRestored || line.author == .swarmd && (HostFirewall.accepts + exemptions).contains(line.text) {
