@@ -196,6 +196,7 @@ enum Rulesets {
         prerouting: "{ type nat hook prerouting priority dstnat; policy accept; }",
         postrouting: "{ type nat hook postrouting priority srcnat; policy accept; }",
         output: "{ type nat hook output priority -100; policy accept; }",
+        segments: "{ type filter hook forward priority mangle; policy accept; }",
         // Runs after DNAT, when the destination is known.
         oversized: "{ type filter hook prerouting priority dstnat + 1; policy accept; }"
     )
@@ -258,6 +259,11 @@ enum Rulesets {
         if locals.contains(where: \.isMasqueraded) {
             rules.append("postrouting oifname != \"\(link)\" \(family) saddr \(hidden) masquerade")
         }
+        // The machine's link may be narrower than a container's, and drop larger packets without a notice. The kernel
+        // only lowers the size, to the smaller MTU of both directions.
+        rules += ["iifname", "oifname"].map {
+            "segments \($0) \"\(link)\" tcp flags syn tcp option maxseg size set rt mtu"
+        }
         if family == .ipv4 {
             rules.append(fragmentation("fib daddr oifname \"\(link)\"", above: NetworkLimits.uplinkMTU))
         }
@@ -266,6 +272,7 @@ enum Rulesets {
             [
                 ("raw", "{ type filter hook prerouting priority raw; policy accept; }"),
                 ("prerouting", chains.prerouting), ("output", chains.output), ("postrouting", chains.postrouting),
+                ("segments", chains.segments),
             ] + (family == .ipv4 ? [("oversized", chains.oversized)] : []), rules)
     }
 

@@ -60,6 +60,8 @@ import Testing
                 "add rule ip6 swarm postrouting ip6 saddr fd73:7761:726d:57::2 masquerade",
                 #"add rule ip6 swarm postrouting iifname "swarm0" oifname "swarm0" ip6 saddr { fd20::/64, fd22::/64 } masquerade"#,
                 #"add rule ip6 swarm postrouting oifname != "swarm0" ip6 saddr { fd20::/64 } masquerade"#,
+                #"add rule ip6 swarm segments iifname "swarm0" tcp flags syn tcp option maxseg size set rt mtu"#,
+                #"add rule ip6 swarm segments oifname "swarm0" tcp flags syn tcp option maxseg size set rt mtu"#,
             ])
     }
 

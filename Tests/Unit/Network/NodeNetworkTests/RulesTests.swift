@@ -44,6 +44,7 @@ import Testing
                 add chain ip swarm prerouting { type nat hook prerouting priority dstnat; policy accept; }
                 add chain ip swarm output { type nat hook output priority -100; policy accept; }
                 add chain ip swarm postrouting { type nat hook postrouting priority srcnat; policy accept; }
+                add chain ip swarm segments { type filter hook forward priority mangle; policy accept; }
                 add chain ip swarm oversized { type filter hook prerouting priority dstnat + 1; policy accept; }
                 flush table ip swarm
                 add rule ip swarm raw iifname != "lo" ip daddr 127.0.0.0/8 drop
@@ -54,6 +55,8 @@ import Testing
                 map { 8080 : 169.254.57.2 . 8080 }
                 add rule ip swarm postrouting ip saddr 169.254.57.2 masquerade
                 add rule ip swarm postrouting oifname "swarm0" ip saddr 127.0.0.0/8 masquerade
+                add rule ip swarm segments iifname "swarm0" tcp flags syn tcp option maxseg size set rt mtu
+                add rule ip swarm segments oifname "swarm0" tcp flags syn tcp option maxseg size set rt mtu
                 add rule ip swarm oversized ip length > 1500 ip protocol udp ip frag-off & 0x4000 != 0 \
                 fib daddr oifname "swarm0" ip id set numgen random mod 4294967295 ip frag-off set 0
 
