@@ -117,6 +117,8 @@ struct ProxyConfiguration: Sendable {
             ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
             """)
+        // This is their default, but these versions warn unless it is stated before the first script.
+        add(".if version_atleast(3.2)\ntune.lua.bool-sample-conversion pre-3.1-bug\n.endif")
         if plan.door.isEntry {
             load("hold.lua", Self.holdScript)
             loadEndingsScript()

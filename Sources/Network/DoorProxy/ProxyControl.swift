@@ -297,13 +297,13 @@ package final class ProxyControl: Sendable {
     }
 
     /// HAProxy's objections to single certificates, by their PEM.
-    private func refusals(of plan: ProxyPlan, _ haproxy: String) throws(Errno) -> [String: String] {
+    private func refusals(of plan: ProxyPlan, _ haproxy: String) throws -> [String: String] {
         let file = "trial.pem"
         var refused: [String: String] = [:]
         for pem in Set(plan.certificates.values.compactMap { $0 }) {
             try write(pem + "\n", to: file)
+            defer { try? File.remove("\(process.folder)/\(file)") }
             refused[pem] = try process.objection(of: haproxy, to: ProxyConfiguration.trial(ofCertificate: file))
-            try File.remove("\(process.folder)/\(file)")
         }
         return refused
     }

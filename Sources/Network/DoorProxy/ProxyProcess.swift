@@ -163,9 +163,14 @@ struct ProxyProcess: Sendable {
     /// Has HAProxy check a configuration in the folder.
     ///
     /// - Returns: its objection; nil if it has none.
-    func objection(of haproxy: String, to configuration: String) throws(Errno) -> String? {
+    /// - Throws: ``Failure`` if the check was killed, for its time or for memory, which says nothing about the text.
+    func objection(of haproxy: String, to configuration: String) throws -> String? {
         let (end, output) = try run(haproxy, ["-c", "-C", folder, "-f", "/proc/self/fd/0"], input: configuration)
         if end == .exited(code: 0) { return nil }
+        if end == .killed(signal: SIGKILL) || end == .killed(signal: SIGTERM) {
+            throw Failure(
+                .unavailable, "\(haproxy) had no time or memory to check its configuration: swarmd tries again")
+        }
         return ProxyProcess.complaint(in: output) ?? "it exits with \(end.exitCode)"
     }
 

@@ -17,6 +17,7 @@ public final class AppArmor: Sendable {
     private static let parsers = ["/usr/sbin/apparmor_parser", "/sbin/apparmor_parser", "/usr/bin/apparmor_parser"]
     private static let parserOutputBytes = 4096
     private static let parserTimeoutMilliseconds: Int32 = 60_000
+    private static let parserAttempts = 2
     private static let parserPollMilliseconds: Int32 = 10
 
     private let marker: String?
@@ -84,7 +85,7 @@ public final class AppArmor: Sendable {
         return list.split(separator: "\n").contains { $0.hasPrefix(profile + " (") }
     }
 
-    private static func load(_ text: String) throws(Failure) {
+    private static func load(_ text: String, attempt: Int = 1) throws(Failure) {
         guard let parser = parsers.first(where: File.exists) else {
             throw Failure(
                 .failedPrecondition,
@@ -101,6 +102,8 @@ public final class AppArmor: Sendable {
             return (end, try output.read(upTo: parserOutputBytes, at: 0))
         }
         if end.exitCode == 0 { return }
+        // A container would run without the profile for all its life, because of one slow moment.
+        if end == .killed(signal: SIGKILL), attempt < parserAttempts { return try load(text, attempt: attempt + 1) }
         let reason = String(decoding: output, as: UTF8.self).split(separator: "\n").last ?? "no output"
         throw Failure(
             .failedPrecondition,

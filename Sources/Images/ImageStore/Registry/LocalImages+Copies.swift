@@ -11,6 +11,11 @@ extension LocalImages {
         return isWhole(digest) && isUnpacked(image, digest)
     }
 
+    /// Errors that say nothing about an image, so that its copy is tried again.
+    private static let passingFaults: [Failure.Code] = [
+        .internal, .notFound, .unavailable, .deadlineExceeded, .unknown,
+    ]
+
     private func isWhole(_ digest: ContentDigest) -> Bool { index.manifests[digest] != nil }
 
     private func isUnpacked(_ image: ImageReference, _ digest: ContentDigest) -> Bool {
@@ -30,7 +35,7 @@ extension LocalImages {
                 }
                 if !isUnpacked(image, digest) {
                     do { _ = try await take(found, as: image, nil, from: peers, ProgressHub()) } catch let failure
-                        as Failure where ![.internal, .notFound].contains(failure.code)
+                        as Failure where !Self.passingFaults.contains(failure.code)
                     {
                         // This is an index without an image for this machine, or not an image at all.
                         unusable.insert(digest)
