@@ -31,6 +31,8 @@ public struct APISockets: Sendable {
         let names = path.split(separator: "/").map(String.init)
         if Self.dockerPaths.contains(names) { return isConfined ? view : full }
         if Self.viewPaths.contains(names) { return view }
+        let stateFolder = String(volumes[..<(volumes.lastIndex(of: "/") ?? volumes.endIndex)])
+        if let file = ZoneFiles.substitute(for: path, in: stateFolder) { return file }
         let (wanted, root) = (path.pathNames, Self.dockerVolumes.pathNames)
         guard !isConfined, wanted.starts(with: root), !File.exists(Self.dockerVolumes) else { return path }
         return wanted.dropFirst(root.count).reduce(volumes) { "\($0)/\($1)" }
