@@ -217,7 +217,7 @@ let core: [Target] = [
     module("ImageContents", ["Primitives"]),
     tests("ImageContents", ["Primitives"]),
     module("FirewallRules", ["Primitives"], for: .size),
-    module("HostCheck", ["Primitives", "FirewallRules"], for: .size),
+    module("HostCheck", ["Primitives", "ClusterModel", "FirewallRules"], for: .size),
     tests("HostCheck", ["Primitives", "FirewallRules"]),
 ]
 

@@ -138,6 +138,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var edition: Edition?
     /// See ``ServiceProcedure/appliesUserNamespace``.
     public var appliesUserNamespace = true
+    /// Whether its `x-egress` comes from the edition.
+    public var hasDefaultEgress = false
     /// The values of the stored variables that it uses.
     public var storedValues: [String] = []
     /// Sorted by target.

@@ -13,6 +13,8 @@ public struct HostReadings: Hashable, Sendable {
     public var hasTUNDevice = true
     /// Whether the kernel takes the kinds of rules that `x-egress` needs.
     public var takesEgressRules = true
+    /// Why containers get no user namespace, if the host is in one itself.
+    public var nestingObstacle: String?
     public var cgroups = Cgroups.version2(controllers: ["cpu", "cpuset", "io", "memory", "pids"])
     public var appArmor = AppArmor.usable
     /// The kind of container that the host itself runs in, such as `lxc`.

@@ -1,18 +1,30 @@
+import ClusterModel
+
+extension Finding {
+    /// Shortfalls of one subject share a finding.
+    fileprivate static func of(_ shortfalls: [Shortfall], _ subject: Subject, _ severity: Severity) -> [Finding] {
+        if shortfalls.isEmpty { return [] }
+        var remedies: [String] = []
+        for item in shortfalls where !remedies.contains(item.remedy) { remedies.append(item.remedy) }
+        let losses = shortfalls.map { "without \($0.loss): \($0.reason)" }.joined(separator: "; ")
+        return [Finding(subject, severity, "containers run \(losses)", remedies.joined(separator: " "))]
+    }
+}
+
 extension KernelVersion {
+    /// For managers before 0.8.0, whose nodes report no shortfalls.
     public var userNamespaceFindings: [Finding] {
-        guard self < CheckLimits.userNamespaceKernel else { return [] }
-        return [
-            Finding(
-                .kernel, .note, "Linux \(self) is too old to give containers a user namespace",
-                "Run Linux \(CheckLimits.userNamespaceKernel) or later. On Ubuntu 22.04, install linux-generic-hwe-22.04."
-            )
-        ]
+        Finding.of(Shortfall.ofUserNamespaces(kernel: description), .kernel, .note)
     }
 }
 
 extension HostReadings {
     var kernelFindings: [Finding] {
-        guard kernel < CheckLimits.kernel else { return kernel.userNamespaceFindings }
+        guard kernel < CheckLimits.kernel else {
+            let shortfalls = Shortfall.ofUserNamespaces(
+                kernel: kernel.description, maximum: settings["user.max_user_namespaces"], nesting: nestingObstacle)
+            return Finding.of(shortfalls, .kernel, .note)
+        }
         return [
             Finding(
                 .kernel, .problem, "Linux \(kernel) is too old for containers of swarmd",
@@ -38,13 +50,7 @@ extension HostReadings {
 
     /// A note, because `--strict` must not fail on a machine that needs no such rule.
     var egressFindings: [Finding] {
-        if takesEgressRules || hasLostModules { return [] }
-        return [
-            Finding(
-                .modules, .note,
-                "the kernel refuses the rules of x-egress: containers with it or an edition do not start",
-                "Use a kernel with CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET, or write x-egress: any.")
-        ]
+        takesEgressRules || hasLostModules ? [] : Finding.of([.ofEgressRules], .modules, .note)
     }
 
     var cgroupFindings: [Finding] {
@@ -58,15 +64,7 @@ extension HostReadings {
             ]
         case .version1(let there), .version2(let there): controllers = there
         }
-        let missing = ["cpu", "memory", "pids"].filter { !controllers.contains($0) }
-        if missing.isEmpty { return [] }
-        return [
-            Finding(
-                .cgroups, .warning, "limits of containers do not work for: \(missing.joined(separator: ", "))",
-                missing.contains("memory")
-                    ? "Start the kernel with cgroup_enable=memory, as on a Raspberry Pi in /boot/firmware/cmdline.txt."
-                    : "Start the kernel without cgroup_disable.")
-        ]
+        return Finding.of(Shortfall.ofLimits(controllers: controllers, isNested: container != nil), .cgroups, .warning)
     }
 
     var appArmorFindings: [Finding] {

@@ -12,8 +12,6 @@ enum CheckLimits {
     static let restic = KernelVersion(0, 14)
     /// Creating containers needs mount_setattr(2).
     static let kernel = KernelVersion(5, 12)
-    /// From this version on, an overlay takes idmapped layers.
-    static let userNamespaceKernel = KernelVersion(5, 19)
     /// From this version on, the kernel's random numbers do not depend on an entropy estimate.
     static let modernRandomKernel = KernelVersion(5, 18)
     static let entropyBits = 256

@@ -3,7 +3,8 @@ import Primitives
 /// The results with which `init` and `join` end.
 extension HostReadings {
     public func findings(ofNewNodeAt advertised: String) -> [Finding] {
-        var found = trialFindings + deviceFindings + firewallFindings + doorFindings + backupFindings
+        var found = kernelFindings + cgroupFindings + egressFindings
+        found += trialFindings + deviceFindings + firewallFindings + doorFindings + backupFindings
         if !isRoot {
             found.append(
                 Finding(.firewall, .note, "only root can check the firewall's rules", "Run: sudo swarmctl check"))

@@ -26,6 +26,8 @@ public struct NodeRoutes: Hashable, Sendable {
     /// Whether neighbouring routes were merged, so that the destinations include addresses without a route.
     public var isSummary = false
     public var localOverlaps: [LocalOverlap]
+    /// What the machine cannot give to containers; those of the whole machine come first.
+    public var shortfalls: [Shortfall] = []
     /// The gaps in the node's firewall, which it reports together with its routes.
     public var unguardedPorts: [UnguardedPorts] = []
 
@@ -53,6 +55,7 @@ public struct NodeRoutes: Hashable, Sendable {
             result.isSummary = true
         }
         result.destinations = (wide + narrow).sorted { ($0.address, $0.prefixLength) < ($1.address, $1.prefixLength) }
+        result.shortfalls = shortfalls.prefix(Shortfall.maximumPerNode).map(\.bounded)
         let named = localOverlaps.filter { $0.network.utf8.count <= Self.nameBytes }
         result.localOverlaps = Array(named.prefix(Self.maximumLocalOverlaps))
         result.unguardedPorts = Array(unguardedPorts.prefix(Self.maximumUnguardedRanges))
@@ -78,6 +81,8 @@ extension NodeRoutes: StructMessage {
         try coder.list(3, "local_overlaps", &localOverlaps)
         try coder.list(4, "unguarded_ports", &unguardedPorts)
         coder.uses(.unguardedPort, if: !unguardedPorts.isEmpty)
+        try coder.list(10, "shortfalls", &shortfalls)
+        coder.uses(.shortfall, if: !shortfalls.isEmpty)
     }
 }
 

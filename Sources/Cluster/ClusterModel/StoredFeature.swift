@@ -109,6 +109,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case boundFolder
     /// ``ServiceProcedure/edition`` and ``ServiceProcedure/appliesUserNamespace``.
     case fileReading
+    case shortfall
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -125,6 +126,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .fileReading: EngineVersion(0, 8, 0)
+        case .shortfall: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
@@ -213,6 +215,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .awaitedData: "the wait for a backup"
         case .nodeRoutes: "the routes of a node"
         case .unguardedPort: "the ports that a node's firewall leaves open"
+        case .shortfall: "the shortfalls of a node"
         case .sidecar: "a service in the network of another"
         case .userNamespace: "a user namespace"
         case .trafficGuard: "a service with x-egress or x-allow"

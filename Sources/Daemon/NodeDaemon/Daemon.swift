@@ -62,6 +62,8 @@ public actor Daemon {
         let socket = try RunFolder.openSocket(settings)
         let viewSocket = try RunFolder.openViewSocket(settings)
         try await machine.open()
+        let watching = Task { [machine] in await machine.watch() }
+        defer { watching.cancel() }
         do {
             try await serve(socket, viewSocket)
         } catch {
@@ -213,7 +215,7 @@ public actor Daemon {
             let keeping = Task { await keeper.run() }
             defer { keeping.cancel() }
             let routing = Task {
-                await self.machine.networks.exchangeRoutes(through: runtime.worker) {
+                await self.machine.networks.exchangeRoutes(through: runtime.worker, self.machine.shortfalls) {
                     runtime.manager?.remember(clusterRoutes: $0)
                 }
             }

@@ -18,6 +18,9 @@ public enum Firewall {
         _ = try run(ruleset, flags: 0)
     }
 
+    /// Whether the kernel would take the commands. It keeps none of them.
+    public static func accepts(_ commands: String) -> Bool { (try? run(commands, flags: 0, isTrial: true)) != nil }
+
     public enum Detail: Sendable {
         /// Omits the elements of named sets.
         case rulesOnly
@@ -47,11 +50,11 @@ public enum Firewall {
 
     /// Runs on a thread with its own descriptor table, because the library calls select(2), which cannot handle
     /// descriptors above 1,023.
-    private static func run(_ commands: String, flags: UInt32) throws(Refusal) -> String {
+    private static func run(_ commands: String, flags: UInt32, isTrial: Bool = false) throws(Refusal) -> String {
         let result: Result<String, Refusal>
         do throws(Errno) {
             result = try SystemThread.runWithOwnDescriptors(name: "nftables") {
-                do throws(Refusal) { return .success(try runHere(commands, flags: flags)) } catch {
+                do throws(Refusal) { return .success(try runHere(commands, flags: flags, isTrial: isTrial)) } catch {
                     return .failure(error)
                 }
             }
@@ -63,7 +66,7 @@ public enum Firewall {
     private static let librarySocket: Int32 = 3
 
     // Use a new context for each call: its netlink socket stays in the namespace where it was opened.
-    private static func runHere(_ commands: String, flags: UInt32) throws(Refusal) -> String {
+    private static func runHere(_ commands: String, flags: UInt32, isTrial: Bool) throws(Refusal) -> String {
         guard let context = nft_ctx_new(UInt32(NFT_CTX_DEFAULT)) else {
             throw Refusal(message: "opening nftables: \(Errno.current)")
         }
@@ -74,6 +77,7 @@ public enum Firewall {
             setsockopt(librarySocket, SOL_SOCKET, SO_SNDBUF, &bytes, socklen_t(MemoryLayout<Int32>.size))
         }
         nft_ctx_output_set_flags(context, flags)
+        nft_ctx_set_dry_run(context, isTrial)
         nft_ctx_buffer_output(context)
         nft_ctx_buffer_error(context)
         let status = nft_run_cmd_from_buffer(context, commands)

@@ -120,6 +120,9 @@ public struct RandomObjects: Sendable {
     private mutating func nodeRoutes() -> NodeRoutes {
         var routes = NodeRoutes(list { $0.subnet() })
         routes.isSummary = flag()
+        routes.shortfalls = list {
+            Shortfall(.init(name: $0.text()), reason: $0.text(), remedy: $0.text(), service: $0.maybe { $0.id() })
+        }
         routes.localOverlaps = list {
             NodeRoutes.LocalOverlap(network: $0.text(), subnet: $0.subnet(), route: $0.subnet())
         }

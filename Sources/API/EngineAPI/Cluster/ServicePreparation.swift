@@ -140,6 +140,7 @@ extension EngineAPI {
         (write.areWritersReviewed, write.volumeGivers) = (writers.isReviewed, writers.givers)
         warnings += try check(spec, try write.ports.applied(for: spec, to: tables, now: now))
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
+        warnings += Advice.warnings(aboutShortfallsFor: spec, in: tables)
         warnings += Confinement.warnings(ofJoining: spec, former: former, in: tables)
         warnings += Confinement.warnings(ofHiddenReplicasNear: spec, in: tables)
         return write

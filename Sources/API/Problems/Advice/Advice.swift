@@ -11,6 +11,8 @@ package struct Advice: Hashable, Sendable {
     enum Kind: String, Sendable {
         case localRepository = "local-repository"
         case noFailover = "no-failover"
+        case nodeShortfall = "node-shortfall"
+        case taskShortfall = "task-shortfall"
         case oneNode = "one-node"
         case crashedTask = "crashed-task"
         case leftFolder = "left-folder"
@@ -40,7 +42,7 @@ package struct Advice: Hashable, Sendable {
     /// All advice, also the dismissed, sorted by id.
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
-            localRepositories(in: tables),
+            localRepositories(in: tables), shortfalls(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),

@@ -14,7 +14,7 @@ package struct Problem: Hashable, Sendable {
         case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
-        case dataLost
+        case dataLost, mountMissing
         case condition(NodeCondition.Kind)
 
         /// The names are part of the API and of the metrics.
@@ -46,6 +46,7 @@ package struct Problem: Hashable, Sendable {
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
             case .dataLost: "data-lost"
+            case .mountMissing: "mount-missing"
             case .condition(let kind): "node-\(kind)"
             }
         }

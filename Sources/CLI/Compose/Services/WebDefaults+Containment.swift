@@ -38,6 +38,7 @@ extension WebDefaults {
                 !services[index].networks.contains(where: { unfiltered.contains($0.network) })
             {
                 task.container.labels[EgressRule.label] = EgressRule.Reach.allButMetadata.rawValue
+                services[index].hasDefaultEgress = true
                 filled.append((path + ["x-egress"], EgressRule.Reach.allButMetadata.rawValue))
             }
         }

@@ -28,6 +28,7 @@ extension StackDeployment {
     private mutating func runToEnd() async -> DeploymentOutcome {
         do {
             try await applyAndWatch()
+            if !wait.detach { await reportShortfalls() }
             await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
         } catch let neighbours as NeighbourFailure {
             do { try await finish() } catch { return .failed(CommandFailure(ofDeployment: error)) }

@@ -1,3 +1,4 @@
+import ClusterModel
 import FoundationEssentials
 import Glibc
 import HostCheck
@@ -58,6 +59,7 @@ struct HostReader {
         }
         host.hasTUNDevice = HostReader.hasTUNDevice(isRoot: host.isRoot)
         host.cgroups = HostReader.cgroups()
+        host.nestingObstacle = OuterNamespace.current?.obstacle
         let hasParser = ["/usr/sbin", "/sbin", "/usr/bin"].contains { File.exists($0 + "/apparmor_parser") }
         host.appArmor = !File.exists("/sys/kernel/security/apparmor") ? .off : hasParser ? .usable : .withoutParser
         let container = HostReader.text("/run/systemd/container").trimmed
@@ -87,7 +89,7 @@ struct HostReader {
 
     private static let settings = [
         "fs.inotify.max_user_instances", "fs.inotify.max_user_watches", "kernel.pid_max", "net.ipv4.ip_forward",
-        "net.netfilter.nf_conntrack_max",
+        "net.netfilter.nf_conntrack_max", "user.max_user_namespaces",
     ]
 
     private static func setting(_ name: String) -> Int64? {
@@ -178,11 +180,8 @@ extension HostReader {
         host.ruleset = nil
         guard host.isRoot else { return }
         host.ruleset = HostReader.output(of: ["nft", "list", "ruleset"])
-        // The bridge family has no module to look for. With --check, the kernel tries the rules and keeps none.
-        let trial =
-            "add table bridge swarm_check; add chain bridge swarm_check c { type filter hook input priority 0; }; "
-            + "add table inet swarm_check; add chain inet swarm_check c; add rule inet swarm_check c reject"
-        host.takesEgressRules = host.ruleset == nil || HostReader.output(of: ["nft", "--check", trial]) != nil
+        host.takesEgressRules =
+            host.ruleset == nil || HostReader.output(of: ["nft", "--check", Shortfall.egressTrial]) != nil
         // Listing the rules would load the iptables modules, so check for tables first.
         if !HostReader.text("/proc/net/ip_tables_names").isEmpty {
             host.hasLegacyRules = HostReader.output(of: ["iptables-legacy-save"])?.contains("\n-A") == true

@@ -37,6 +37,12 @@ extension SecurityFacts {
                 found.append(SecurityFinding(subject: .protections, message: message, remedy: remedy))
             }
         }
+        let reported = advice.filter { ["node-shortfall", "task-shortfall"].contains($0.Kind) }
+        found += reported.map {
+            SecurityFinding(
+                subject: .protections, severity: .note, message: $0.Summary,
+                remedy: $0.Details.joined(separator: " "))
+        }
         if let kernel, specs.contains(where: { $0.task.container.userNamespace != .host }) {
             found += kernel.userNamespaceFindings.map {
                 SecurityFinding(subject: .protections, message: "on this manager, " + $0.message, remedy: $0.remedy)

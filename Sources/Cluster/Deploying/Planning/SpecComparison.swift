@@ -20,7 +20,7 @@ public struct SpecComparison {
         if restarts { desired.task.forceUpdate += 1 }
         var kept = withoutMinorChanges(desired, of: wanted, from: former)
         // Labels that older versions did not store for the same file wait until the containers are replaced anyway.
-        var labels = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel]
+        var labels = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel, EgressRule.optionalLabel]
         if kept.task.container.userNamespace == .auto, !wanted.procedure.appliesUserNamespace {
             labels.append(UserNamespace.label)
         }

@@ -19,8 +19,8 @@ struct RouteSurvey {
     private(set) var hasHeardAll = false
     private var reports: [NodeID: NodeRoutes] = [:]
     private var unstored: Set<NodeID> = []
-    /// The nodes whose unguarded ports are not stored yet, which waits until all nodes can read them.
-    private var unguarded: Set<NodeID> = []
+    /// The nodes whose report has a part that is not stored yet, which waits until all nodes can read it.
+    private var withheld: [StoredFeature: Set<NodeID>] = [:]
     private var initial: [IPv4Network]
     private var hasOverlap = false
     private var isStale = true
@@ -31,16 +31,18 @@ struct RouteSurvey {
 
     /// The routes that are stored with a registration.
     static func storable(_ routes: NodeRoutes?, in tables: ClusterTables) -> NodeRoutes? {
-        var stored = tables.format >= StoredFeature.nodeRoutes.format ? routes?.bounded : nil
-        if tables.format < StoredFeature.unguardedPort.format { stored?.unguardedPorts = [] }
-        return stored
+        guard tables.format >= StoredFeature.nodeRoutes.format else { return nil }
+        return routes?.bounded.without(NodeRoutes.laterFeatures.filter { tables.format < $0.format })
     }
 
     mutating func onReport(_ routes: NodeRoutes, of node: NodeID) {
         let routes = routes.bounded
         if reports.updateValue(routes, forKey: node) != routes { isStale = true }
         unstored.insert(node)
-        if routes.unguardedPorts.isEmpty { unguarded.remove(node) } else { unguarded.insert(node) }
+        for feature in NodeRoutes.laterFeatures {
+            withheld[feature]?.remove(node)
+            if routes.without([feature]) != routes { withheld[feature, default: []].insert(node) }
+        }
         initial = []
     }
 
@@ -58,21 +60,22 @@ struct RouteSurvey {
     /// - Returns: the reports to store now.
     mutating func settle(_ tables: ClusterTables) -> [(node: NodeID, routes: NodeRoutes)] {
         if exchange(&isStale, with: false) { gather(tables) }
-        let storesPorts = !unguarded.isEmpty && StoredFeature.refusal(of: [.unguardedPort], in: tables) == nil
-        if storesPorts { unstored.formUnion(exchange(&unguarded, with: [])) }
-        guard !unstored.isEmpty, storesPorts || hasOverlap || tables.format >= StoredFeature.nodeRoutes.format,
+        let due = NodeRoutes.laterFeatures.filter {
+            withheld[$0]?.isEmpty == false && StoredFeature.refusal(of: [$0], in: tables) == nil
+        }
+        for feature in due { unstored.formUnion(withheld.removeValue(forKey: feature) ?? []) }
+        guard !unstored.isEmpty, !due.isEmpty || hasOverlap || tables.format >= StoredFeature.nodeRoutes.format,
             StoredFeature.refusal(of: [.nodeRoutes], in: tables) == nil
         else { return [] }
+        let unread = NodeRoutes.laterFeatures.filter { StoredFeature.refusal(of: [$0], in: tables) != nil }
         return exchange(&unstored, with: []).sorted().compactMap { node -> (node: NodeID, routes: NodeRoutes)? in
-            guard var report = reports[node] else { return nil }
-            if !storesPorts { report.unguardedPorts = [] }
-            return (node, report)
+            reports[node].map { (node, $0.without(unread)) }
         }
     }
 
     private mutating func gather(_ tables: ClusterTables) {
         reports = reports.filter { tables.nodes[$0.key] != nil }
-        unguarded.formIntersection(reports.keys)
+        withheld = withheld.mapValues { $0.intersection(reports.keys) }
         unstored.formIntersection(reports.keys)
         var found = Set(initial)
         var isComplete = true
@@ -94,5 +97,17 @@ struct RouteSurvey {
         hasOverlap =
             reports.values.contains { !$0.localOverlaps.isEmpty }
             || tables.networks.sorted.contains { !pools.routes(hiddenBy: $0, among: all).isEmpty }
+    }
+}
+
+extension NodeRoutes {
+    /// The parts of a report that are newer than the report itself.
+    fileprivate static let laterFeatures: [StoredFeature] = [.unguardedPort, .shortfall]
+
+    fileprivate func without(_ features: [StoredFeature]) -> NodeRoutes {
+        var result = self
+        if features.contains(.unguardedPort) { result.unguardedPorts = [] }
+        if features.contains(.shortfall) { result.shortfalls = [] }
+        return result
     }
 }

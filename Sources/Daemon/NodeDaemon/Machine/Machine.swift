@@ -35,6 +35,7 @@ final class Machine: NodePort {
     private let plain: PlainContainers
     var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images, execs: execs) }
     private let execs = ExecTable()
+    let shortfalls = ShortfallWatch()
     private let fileWork: ContainerFiles
     /// The cgroup limits that the kernel lacks. Cached, because the kernel does not change while the daemon runs.
     private let missingLimits = Mutex<Set<String>?>(nil)
@@ -112,7 +113,18 @@ final class Machine: NodePort {
             try await ImageBuilder.open(
                 folder: "\(settings.state)/build", images: try images.store(), files: fileWork, log: log))
         try await network.start()
+        await shortfalls.measureMachine(runtime)
         try await plain.restore()
+    }
+
+    /// Watches the machine's memory and shortfalls, until cancelled.
+    func watch() async {
+        async let measuring: Void = shortfalls.run(runtime, tasks)
+        // The daemon does not start without cgroups.
+        if let parent = try? Cgroup(layout: .ofThisNode(), path: settings.cgroupParent) {
+            await ThrashingGuard(containers: parent.child("containers"), log: log).run()
+        }
+        await measuring
     }
 
     /// Configures networking for a node that is not in a cluster.
@@ -172,6 +184,7 @@ final class Machine: NodePort {
             description.otherAddresses = Interfaces.all().filter(\.isShared).map(\.address.description)
                 .filter { $0 != membership.dataPathAddress }
             description.routes = await networks.routes()
+            description.routes?.shortfalls = shortfalls.all
             description.volumes = nodeVolumes.settled
             description.removedVolumes = nodeVolumes.removed
             description.frontDoor = network.doorStatus

@@ -32,12 +32,18 @@ extension LocalNetworks {
     }
 
     /// Reports this machine's routes and learns those of the other nodes, until cancelled.
-    func exchangeRoutes(through worker: Worker, onLearning: @Sendable ([IPv4Network]) -> Void) async {
+    func exchangeRoutes(
+        through worker: Worker, _ shortfalls: ShortfallWatch, onLearning: @Sendable ([IPv4Network]) -> Void
+    ) async {
         defer { clusterRoutes = [] }
         var interval = Duration.zero
         while (try? await PollTimer.wait(interval)) != nil {
             let own = Self.readRoutes(log)
-            if let own { await worker.report(routes: routeReport(of: own)) }
+            if let own {
+                var report = await routeReport(of: own)
+                report.shortfalls = shortfalls.all
+                await worker.report(routes: report)
+            }
             clusterRoutes = await worker.clusterRoutes
             onLearning(clusterRoutes)
             interval = own.map { Self.routeInterval + Self.intervalPerRoute * $0.count } ?? Self.routeRetryInterval

@@ -12,6 +12,8 @@ struct EgressFilter: Hashable, Sendable {
         var rule: EgressRule
         /// Set for a link in the ingress network, in which the other nodes would route for the container.
         var ingress: IPv4Network?
+        /// Whether the container runs without the rule on a kernel that cannot filter.
+        var isOptional = false
 
         fileprivate var key: String { "\(name) \(rule)" }
     }
@@ -42,7 +44,8 @@ struct EgressFilter: Hashable, Sendable {
             guard let rule = rules[endpoint.task], let task = tasks[endpoint.task]?.task else { continue }
             sources[endpoint.link] = Source(
                 name: task.serviceName.isEmpty ? task.name : task.serviceName, rule: rule,
-                ingress: ingress.first { endpoint.segment == .overlay($0.vni) }?.subnet)
+                ingress: ingress.first { endpoint.segment == .overlay($0.vni) }?.subnet,
+                isOptional: task.spec.hasOptionalEgress)
         }
         guard closesNodes else { return }
         nodes = (view?.peers ?? []).flatMap { [$0.endpoint] + $0.fallbackEndpoints }

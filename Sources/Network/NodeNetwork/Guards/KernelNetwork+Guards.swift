@@ -40,8 +40,11 @@ extension KernelNetwork {
             let fault =
                 "x-egress, which an edition also sets, cannot be enforced: \(error); use a kernel with "
                 + "CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET, or write x-egress: any"
-            guards.withLock { $0.fault = fault }
-            let barred = Set(desired.endpoints.filter { desired.egress.sources[$0.link] != nil }.map(\.task))
+            var binding = desired.egress.sources
+            let stepsBack = binding.values.contains(where: \.isOptional) && !Firewall.accepts(Shortfall.egressTrial)
+            if stepsBack { binding = binding.filter { !$0.value.isOptional } }
+            guards.withLock { [binding] in $0.fault = stepsBack && binding.isEmpty ? nil : fault }
+            let barred = Set(desired.endpoints.filter { binding[$0.link] != nil }.map(\.task))
             if let attaching, barred.contains(attaching) { throw Failure(.failedPrecondition, fault) }
             return barred
         }

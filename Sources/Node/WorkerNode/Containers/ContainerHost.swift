@@ -128,7 +128,11 @@ public struct ContainerHost: Sendable {
         log.warning("container \(task.name) runs without a user namespace: \(obstacle)")
         configuration.hasUserNamespace = false
         configuration.notice = "swarmd: this container runs without a user namespace: \(obstacle)"
-        return try await runtime.create(configuration, keepsContent: keepsContent)
+        let container = try await runtime.create(configuration, keepsContent: keepsContent)
+        // Without this file, advice refers to the log.
+        let folder = runtime.folder(of: configuration.id)
+        try? File.replace("\(folder)/\(TaskShortfalls.refusalFile)", with: Array(obstacle.utf8), isDurable: false)
+        return container
     }
 
     /// The name under which a supervisor keeps the sockets of its container's resolver.

@@ -78,16 +78,21 @@ final class FolderProbe: Sendable {
         init(fstab: String, mountPoints: [String]) {
             let present = mountPoints.map(\.pathNames)
             mounted = present
-            unmounted = fstab.split(separator: "\n").compactMap { line in
+            unmounted = Self.entries(of: fstab, present: present).map(\.names).filter { !present.contains($0) }
+        }
+
+        /// The mount points of fstab, except for the root.
+        static func entries(of fstab: String, present: [[Substring]]) -> [(names: [Substring], isAutomatic: Bool)] {
+            fstab.split(separator: "\n").compactMap { line in
                 let fields = line.split(whereSeparator: \.isWhitespace)
                 guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "swap" else {
                     return nil
                 }
                 let point = fields[1].split(separator: "\\040").joined(separator: " ")
+                if point == "/" { return nil }
                 // Only a point that seems unmounted is resolved, because a mounted one may hang.
-                if point == "/" || present.contains(point.pathNames) { return nil }
-                let real = FolderProbe.resolved(point).names
-                return present.contains(real) ? nil : real
+                let names = present.contains(point.pathNames) ? point.pathNames : FolderProbe.resolved(point).names
+                return (names, fields.count < 4 || !fields[3].split(separator: ",").contains("noauto"))
             }
         }
     }

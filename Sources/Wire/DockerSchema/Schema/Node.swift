@@ -34,6 +34,8 @@ extension Docker {
         public var TLSInfo: TLSInfo?
         /// Not in Docker's API: the ids of the services that have anonymous volumes on this node.
         public var ServicesWithVolumes: [String]?
+        /// Not in Docker's API: what the machine cannot give to containers, such as `memory-limit`.
+        public var Shortfalls: [String]?
     }
 
     public struct Platform: Codable, Hashable, Sendable {

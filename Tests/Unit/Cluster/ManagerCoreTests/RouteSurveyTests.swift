@@ -20,11 +20,14 @@ import Testing
         let plain = NodeRoutes(localOverlaps: [.init(network: "a", subnet: .everything, route: .everything)])
         var report = plain
         report.unguardedPorts = [UnguardedPorts(.tcp, first: 1, last: 21, tool: .ufw)]
+        var whole = report
+        whole.shortfalls = [.ofEgressRules]
         var survey = RouteSurvey(initial: [])
-        survey.onReport(report, of: NodeID(value: 1))
+        survey.onReport(whole, of: NodeID(value: 1))
         let mixed = survey.settle(try tables("0.7.0", "0.6.0")).map(\.routes)
         let upgraded = survey.settle(try tables("0.7.0")).map(\.routes)
-        #expect(mixed == [plain] && upgraded == [report])
+        let newest = survey.settle(try tables("0.8.0")).map(\.routes)
+        #expect(mixed == [plain] && upgraded == [report] && newest == [whole])
     }
 
     /// Stored routes keep older nodes from joining.

@@ -5,6 +5,20 @@ import Primitives
 import StackClient
 import SwarmClient
 
+extension StackPlan {
+    /// Lets the edition's `x-egress` step back on the nodes that cannot filter. Other clusters keep their specs.
+    fileprivate mutating func markOptionalEgress(_ engine: EngineClient) async throws {
+        guard services.contains(where: \.hasDefaultEgress) else { return }
+        let lacking = try await engine.get(["nodes"], as: [Docker.Node].self).flatMap {
+            $0.Description?.Shortfalls ?? []
+        }
+        guard lacking.contains(Shortfall.Kind.egressRules.name) else { return }
+        for index in services.indices where services[index].hasDefaultEgress {
+            services[index].spec.task.container.labels[EgressRule.optionalLabel] = "true"
+        }
+    }
+}
+
 /// Compose files that have been read, and all that a loader needs for them.
 struct ComposeInput {
     var files: [ComposeFile]
@@ -100,6 +114,7 @@ struct ComposeInput {
         {
             (plan, clearText) = try await load(translatesGuards: false)
         }
+        try await plan.markOptionalEgress(engine)
         // An older manager would store the label and ignore it.
         let mapped = plan.services.indices.filter { plan.services[$0].spec.task.container.userNamespace != .host }
         if !mapped.isEmpty, try await engine.hasNode(before: StoredFeature.userNamespace.since) {

@@ -1,0 +1,107 @@
+import AgentCore
+public import ClusterModel
+import ContainerRuntime
+import LaunchProtocol
+import LinuxSystem
+import Primitives
+
+/// Finds what the running tasks have not got. It reads their containers, so it also covers those of an earlier daemon.
+public struct TaskShortfalls: Sendable {
+    /// A file in a container's folder with the reason for which it has no user namespace.
+    static let refusalFile = "userns-refusal"
+
+    private var known: [TaskID: [Shortfall]] = [:]
+    private var fstab = ""
+
+    public init() {}
+
+    public mutating func forgetFindings() { known = known.filter { $0.value.isEmpty } }
+
+    /// Returns one shortfall for each service and kind. A task is read once, and again when fstab changes.
+    public mutating func measure(_ tasks: ContainerTasks?) async -> [Shortfall] {
+        guard let tasks else { return [] }
+        let running = tasks.records.all.filter {
+            $0.status.state == .running
+                && (!$0.task.spec.container.mounts.isEmpty || $0.task.spec.container.userNamespace != .host)
+        }.map(\.task)
+        let text = running.isEmpty ? "" : (try? File.readText("/etc/fstab")) ?? ""
+        let ids: Set<TaskID> = exchange(&fstab, with: text) == text ? Set(running.map(\.id)) : []
+        known = known.filter { ids.contains($0.key) }
+        let new = running.filter { known[$0.id] == nil }
+        // After an error the tasks stay unknown, so that the next call reads them.
+        if !new.isEmpty, let read = try? await OwnThread.run("shortfalls", { try Self.read(new, tasks, fstab: text) }) {
+            known.merge(read) { $1 }
+        }
+        var found: [Shortfall] = []
+        for item in known.filter({ !$0.value.isEmpty }).keys.sorted().flatMap({ known[$0] ?? [] })
+        where !found.contains(where: { $0.service == item.service && $0.kind == item.kind }) {
+            found.append(item)
+        }
+        return found
+    }
+
+    private static func read(_ new: [ClusterTask], _ tasks: ContainerTasks, fstab: String) throws
+        -> [TaskID: [Shortfall]]
+    {
+        let points = BareMountPoint.all(fstab: fstab, mounts: try MountInfo.ofProcess("self"))
+        var found: [TaskID: [Shortfall]] = [:]
+        for task in new {
+            guard let container = tasks.container(of: task.id),
+                let mounts = try? MountInfo.ofProcess("\(container.pid)")
+            else { continue }
+            var own = points.filter { $0.isBound(in: mounts) }.map { $0.shortfall(of: task.serviceID) }
+            let folder = tasks.folder(of: task.id)
+            let users = Shortfall(
+                .userNamespace,
+                reason: (try? File.readText("\(folder)/\(refusalFile)")) ?? "the first line of its log says why",
+                remedy: "Remove that cause, or accept it with userns_mode: host. Mounts need a file system that "
+                    + "maps owners, such as ext4, XFS, Btrfs or ZFS 2.2.", service: task.serviceID)
+            if users.weakens(task.spec), !File.exists("\(folder)/\(LaunchConfiguration.idMapFile)") {
+                own.append(users)
+            }
+            found[task.id] = own
+        }
+        return found
+    }
+}
+
+/// The folder beneath a file system that fstab mounts at boot. A container keeps it even if the machine mounts later.
+struct BareMountPoint {
+    private let path: String
+    private let isMounted: Bool
+    /// The file system that holds the folder, and the folder's path in it.
+    private let device: String
+    private let root: [Substring]
+
+    static func all(fstab: String, mounts: [MountInfo]) -> [BareMountPoint] {
+        let entries = FolderProbe.Disks.entries(of: fstab, present: mounts.map(\.mountPoint.pathNames))
+        return entries.filter(\.isAutomatic).compactMap { entry -> BareMountPoint? in
+            let names = entry.names
+            let above = mounts.reversed().filter { names.dropLast().starts(with: $0.mountPoint.pathNames) }
+            guard let holder = above.max(by: { $0.mountPoint.count < $1.mountPoint.count }) else { return nil }
+            let root = holder.root.pathNames + Array(names.dropFirst(holder.mountPoint.pathNames.count))
+            // A folder may be bound onto itself, to change its options.
+            let cover = mounts.last { $0.mountPoint.pathNames == names }
+            if let cover, cover.device == holder.device, cover.root.pathNames.starts(with: root) { return nil }
+            return BareMountPoint(
+                path: "/" + names.joined(separator: "/"), isMounted: cover != nil, device: holder.device, root: root)
+        }
+    }
+
+    /// - Parameter mounts: a container's. With propagation, the file system has covered the folder there too.
+    func isBound(in mounts: [MountInfo]) -> Bool {
+        mounts.contains { mount in
+            mount.device == device && mount.root.pathNames.starts(with: root)
+                && !mounts.contains { $0.parent == mount.id && $0.mountPoint == mount.mountPoint }
+        }
+    }
+
+    func shortfall(of service: ServiceID) -> Shortfall {
+        let start = isMounted ? "Its files there are hidden now" : "Save its files there, which the mount will hide"
+        return Shortfall(
+            .mount,
+            reason: "\(path) is in /etc/fstab, but "
+                + (isMounted ? "was mounted after the task started" : "is not mounted"),
+            remedy: "\(start). If the task should run without the mount, add noauto to that line.", service: service)
+    }
+}
