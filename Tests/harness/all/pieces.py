@@ -101,6 +101,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("package/first-boot", f"{PACKAGE} first-boot", 240, ("package-deps",)),
         Piece("package/cloud-init", f"{PACKAGE} cloud-init", 900, ("package-deps",)),
         Piece("package/debian-13", f"DEBIAN_SUITE=trixie {PACKAGE} lifecycle", 1100, ("package-deps",)),
+        Piece("package/debian-13-small", f"DEBIAN_SUITE=trixie {PACKAGE} small", 900, ("package-deps",)),
         Piece("package/lifecycle", f"{PACKAGE} lifecycle", 1100, ("package-deps",)),
         Piece("package/reboot", f"{PACKAGE} reboot", 600, ("package-deps",)),
         Piece("package/installations", f"{PACKAGE} installations", 700, ("package-deps",)),

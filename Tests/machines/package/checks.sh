@@ -10,6 +10,7 @@ cd /checks || exit
 . ./reboot.sh
 . ./lxc.sh
 . ./cloud-init.sh
+. ./small.sh
 words=/var/lib/swarm/volumes/s_last-words/_data
 
 phase() { echo "# $(cut -d' ' -f1 /proc/uptime) s: $1"; }
@@ -163,6 +164,7 @@ second_start() {
 }
 
 scenario=$(cat scenario)
+phase "Linux $(uname -r)"
 if [ "$scenario" = all ] || [ "$scenario" = lifecycle ]; then
     if [ ! -e /begun ]; then
         touch /begun
@@ -181,6 +183,7 @@ if [ "$scenario" = reboot ]; then
 fi
 [ "$scenario" != lxc ] || node_in_lxc
 [ "$scenario" != lxc-shop ] || shop_in_lxc
+[ "$scenario" != small ] || small_machine
 [ "$scenario" != cloud-init ] || joins_by_cloud_init
 if [ "$scenario" = all ] || [ "$scenario" = installations ]; then
     own_installation

@@ -1,6 +1,6 @@
 #!/bin/bash
 # package.sh [SCENARIO]: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU
-# in software, as KVM is not always available) and runs Tests/machines/package/checks.sh there. The scenarios, by default all but the last four:
+# in software, as KVM is not always available) and runs Tests/machines/package/checks.sh there. The scenarios, by default all but the last five:
 #   files          the contents of package and archive, without a machine
 #   release        a signed release, which apt verifies; without a machine
 #   first-boot     the user data of `swarmctl token --format`, run against a lab; without a machine
@@ -10,7 +10,8 @@
 #   cloud-init     Debian's cloud-init installs the package, and joins a lab
 #   lxc            a node in an unprivileged container of Debian's LXC, alone and with a second node
 #   lxc-shop       the shop in that container
-# DEBIAN_SUITE=trixie boots Debian 13, on the kernel of this machine's Debian.
+#   small          512 MB and no memory controller, as on a Raspberry Pi
+# DEBIAN_SUITE=trixie boots Debian 13, with its own kernel.
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
 cd "$(dirname "$0")/../../.."
@@ -33,6 +34,8 @@ packages+=,needrestart
 # debootstrap does not resolve the virtual packages that python3-cffi-backend provides.
 [ "$scenario" != cloud-init ] || packages+=,cloud-init,python3-cffi-backend
 [[ $scenario != lxc* ]] || packages+=,lxc,lxcfs,uidmap
+memory=2048 options="console=ttyS0 net.ifnames=0 panic=-1 systemd.show_status=1"
+[ "$scenario" != small ] || memory=512 options+=" cgroup_disable=memory"
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
 fail() {
@@ -43,16 +46,16 @@ fail() {
 
 case $scenario in
 all | lifecycle | reboot) boots="1 2" ;;
-installations | lxc | lxc-shop | cloud-init) boots=1 ;;
+installations | lxc | lxc-shop | cloud-init | small) boots=1 ;;
 files | release | first-boot) boots= ;;
-*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot lxc lxc-shop cloud-init" ;;
+*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot lxc lxc-shop cloud-init small" ;;
 esac
 [ "$(id -u)" = 0 ] || fail "only root can make the machine's files"
 [ "$(uname -m)" = x86_64 ] || fail "the virtual machine runs programs for x86_64, this machine's are for $(uname -m)"
 for tool in qemu-system-x86_64 debootstrap mkfs.ext4 cpio busybox dpkg-deb zsh fish; do
     command -v $tool >/dev/null || fail "$tool is missing: make package-deps"
 done
-[ -z "$boots" ] || Tests/machines/cgroup2/cgroup2.sh fetch || fail "there is no kernel for the virtual machine"
+[ -z "$boots" ] || [ "$suite" != bookworm ] || Tests/machines/cgroup2/cgroup2.sh fetch || fail "there is no kernel for the virtual machine"
 
 finish() {
     passed=$(grep -c '^ok ' $work/console || true)
@@ -103,7 +106,13 @@ if [ "$(cat $work/tree/packages 2>/dev/null)" != "$packages" ]; then
     echo "$packages" >$work/tree/packages
 fi
 rm -rf $work/start $work/disk
-cp -r $kernel/lib/modules $work/tree/usr/lib/
+if [ "$suite" = bookworm ]; then
+    cp -r $kernel/lib/modules $work/tree/usr/lib/
+else
+    kernel=$work/tree/boot/own
+    [ -e $kernel/vmlinux ] || Tests/machines/package/kernel.sh $work/tree "$mirror" $kernel ||
+        fail "cannot get the kernel of $suite"
+fi
 # The checks run its stages themselves.
 [ "$scenario" != cloud-init ] || touch $work/tree/etc/cloud/cloud-init.disabled
 echo vm >$work/tree/etc/hostname
@@ -115,7 +124,6 @@ printf '%s\n' "auto lo eth0" "iface lo inet loopback" "iface eth0 inet static" "
 install -m 644 Tests/machines/package/checks.service $work/tree/etc/systemd/system/
 ln -sf ../checks.service $work/tree/etc/systemd/system/multi-user.target.wants/
 [[ $scenario != lxc* ]] || Tests/machines/package/lxc-disk.sh $work/tree "$programs" "$scenario"
-mkfs.ext4 -q -d $work/tree $work/disk 8G
 
 # --- what it starts with -------------------------------------------------------------------------------------------
 
@@ -124,7 +132,7 @@ mkdir -p $start/{bin,checks}
 cp -r $kernel/lib $start/
 cp "$(command -v busybox)" $start/bin/busybox
 install -m 755 Tests/machines/package/init $start/init
-install -m 644 Tests/machines/package/{checks,support,installations,reboot,lxc,cloud-init}.sh Tests/machines/package/{stack,order}.yml $start/checks/
+install -m 644 Tests/machines/package/{checks,support,installations,reboot,lxc,cloud-init,small}.sh Tests/machines/package/{stack,order}.yml $start/checks/
 echo "$scenario" >$start/checks/scenario
 mkdir $start/checks/source
 cp -r deploy $start/checks/source/
@@ -143,6 +151,12 @@ for applet in $(busybox --list | grep -vx busybox); do ln -s busybox "$start/ima
 echo 'root:x:0:0:root:/:/bin/sh' >$start/image/etc/passwd
 tar -C $start/image --owner 0 --group 0 -cf $start/checks/image.tar .
 rm -rf $start/image
+# The packages go on the disk: a small machine has no memory for them.
+rm -rf $work/tree/checks
+mv $start/checks $work/tree/
+[ ! -e $start/swift ] || mv $start/swift $work/tree/checks/
+mkfs.ext4 -q -d $work/tree $work/disk 8G
+rm -rf $work/tree/checks
 (cd $start && find . -mindepth 1 | cpio --quiet -o -H newc -R 0:0) >$work/initramfs
 rm -rf $start $work/first $work/second
 
@@ -151,10 +165,10 @@ rm -rf $start $work/first $work/second
 boot() { # boot NUMBER: until the machine powers off or starts again
     # machine.sh says why there is a single thread.
     timeout "$timeout_seconds" qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -monitor none \
-        -accel tcg,thread=single -cpu max -smp 2 -m 2048 -serial "file:$work/boot.$1" -serial stdio \
+        -accel tcg,thread=single -cpu max -smp 2 -m $memory -serial "file:$work/boot.$1" -serial stdio \
         -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" -device virtio-rng-pci \
         -netdev user,id=net,restrict=on -device virtio-net-pci,netdev=net \
-        -kernel $kernel/vmlinux -initrd $work/initramfs -append "console=ttyS0 net.ifnames=0 panic=-1 systemd.show_status=1" \
+        -kernel $kernel/vmlinux -initrd $work/initramfs -append "$options" \
         </dev/null 2>$work/qemu.log | sed -u 's/\r//g' | tee -a $work/console |
         { grep --line-buffered -E '^(ok |not ok |# )' || true; }
     [ "${PIPESTATUS[0]}" != 124 ] || fail "start $1 took more than $timeout_seconds s: raise PACKAGE_TIMEOUT_SECONDS"

@@ -1,0 +1,35 @@
+# shellcheck shell=bash
+# A machine like a small Raspberry Pi: 512 MB, no swap, and no memory controller. checks.sh sources this file.
+small_machine() {
+    local remedy=cgroup_enable=memory
+    phase "a small machine"
+    same "it has no memory controller" "" "$(grep -ow memory /sys/fs/cgroup/cgroup.controllers)"
+    does "the package is installed" apt-get install -y ./first.deb
+    says "check names the remedy" $remedy "$(swarmctl check 2>&1)"
+    says "so does init" $remedy "$(swarmctl init 2>&1)"
+    does "an image" swarmctl image import image.tar box:1
+    comes_true "the node reports it" 60 sh -c 'swarmctl node inspect self | grep -q memory-limit'
+    echo 'services: {web: {mem_limit: 32m}}' >limit.yml
+    says "a deployment with a limit names it" $remedy \
+        "$(swarmctl stack deploy --resolve-image never -c stack.yml -c limit.yml s 2>&1)"
+    comes_true "the stack answers" 60 answers
+    comes_true "its other task runs" 60 has_begun 1
+    says "status names it" $remedy "$(swarmctl status --all 2>&1)"
+    # shellcheck disable=SC2034  # went_on reads it.
+    before=$(running)
+    takes_all_memory "at once" 'tail /dev/zero'
+    # Each step needs a program from the disk, so the shortage slows its own cause.
+    takes_all_memory "step by step" 'while head -c 2000000 /dev/zero; do usleep 50000; done | tail'
+}
+
+takes_all_memory() { # takes_all_memory NAME SCRIPT
+    local daemon
+    daemon=$(systemctl show --property MainPID --value swarmd)
+    phase "a container takes all memory $1"
+    timeout 180 swarmctl run --rm box:1 sh -c "$2" >/dev/null 2>&1
+    same "$1: it is killed" 137 $?
+    echo "# kills by swarmd so far: $(journalctl -u swarmd | grep -c 'memory ran out')"
+    comes_true "$1: the stack answers" 60 answers
+    went_on "$1: the other containers went on"
+    same "$1: so did the daemon" "$daemon" "$(systemctl show --property MainPID --value swarmd)"
+}
