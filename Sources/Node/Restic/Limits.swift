@@ -25,6 +25,8 @@ enum ResticLimits {
     static let lockObservation = Duration.seconds(600)
     /// The longest time from the start of restic to its first lock.
     static let startToLock = Duration.seconds(30)
+    /// How long no deletion is tried after the storage has refused one.
+    static let refusalPause = Duration.seconds(3600)
     static let hostnameBytes = 64
     static let checkAttempts = 3
     /// A scheduled check reads one of this many parts of the data.

@@ -74,6 +74,6 @@ extension Restic {
     /// Removes the expired ones of a kit's states, in batches, because a prune locks out all backups.
     public func thinOut(_ states: [StateSnapshot], of lineage: UInt64, now: Timestamp) async throws {
         let ids = states.expired(of: lineage, now: now).prefix(ResticLimits.forgottenSnapshots)
-        if ids.count >= ResticLimits.expiredStates { try await run(["forget", "--prune", "--"] + ids) }
+        if ids.count >= ResticLimits.expiredStates { try await prune(Array(ids)) }
     }
 }

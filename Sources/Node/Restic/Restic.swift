@@ -200,7 +200,7 @@ public struct Restic: Sendable {
 
     /// Adds or removes the tag `live`, which gives the snapshot a new id.
     public func mark(_ snapshot: String, isLive: Bool) async throws {
-        let outcome = try await run(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
+        let outcome = try await runDeleting(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
         // restic exits with 0 if it cannot read or rewrite the snapshot.
         if outcome.lines.contains(Array("no snapshots were modified".utf8)) {
             throw Failure(.notFound, "restic cannot tag the backup \(snapshot) in \(repository.name): \(Self.list)")
@@ -213,7 +213,7 @@ public struct Restic: Sendable {
     /// discarded, so that it is neither restored nor counted by keep rules.
     public func forget(_ snapshot: String) async throws {
         do {
-            try await run(["forget", "--", snapshot])
+            try await remove([snapshot])
         } catch let failure as Failure where failure.code == .conflict || failure.code == .permissionDenied {
             let content = SharedDescriptor(try File.inMemory(named: "discarded", Array(snapshot.utf8)))
             _ = try await store(content, as: "discarded", tag: SnapshotListing.markerPrefix + snapshot, host: "swarmd")
@@ -234,7 +234,7 @@ public struct Restic: Sendable {
             rules: rules, volume: volume, host: host, created: created, identity: identity, node: node, isOfKit: isOfKit
         )
         let ids = retention.expired(in: listing, now: Clock.wallTime).prefix(ResticLimits.forgottenSnapshots)
-        if !ids.isEmpty { try await run(["forget", "--prune", "--cleanup-cache", "--"] + ids) }
+        if !ids.isEmpty { try await prune(Array(ids)) }
     }
 
     // MARK: Running
@@ -289,6 +289,7 @@ public struct Restic: Sendable {
         var isDoubtful = false
         while true {
             let outcome = try await command.run()
+            if let refusal = noteRefusal(in: outcome), command.mustDelete { throw refusal }
             if codes.contains(outcome.exitCode) { return outcome }
             let failure = ResticFault.failure(outcome, of: repository)
             // An old version is not refused beforehand: it may work with a repository of its own time.

@@ -19,7 +19,7 @@ struct ResticDamage {
         let lines = ResticFault.lines(of: errors).filter { line in
             let isPack = line.hasPrefix("pack ") || line.contains("<data/")
             return has(line, Self.corruptions + Self.absences)
-                || isPack && has(line, ["does not exist", "no such file", "404 not found"])
+                || isPack && has(line, ResticFault.absences)
         }
         guard let first = lines.first else { return nil }
         line = lines.first { $0.hasPrefix(ResticFault.filePrefix) } ?? first

@@ -6,6 +6,28 @@ import Primitives
 enum ResticFault {
     /// Newer versions retry this error of S3 for a quarter of an hour. `restic init` creates the bucket.
     static let missingBucket = "The specified bucket does not exist"
+    /// The storages' words for a missing file, and for a refused request, in lower case.
+    static let absences = [
+        "does not exist", "doesn't exist", "no such file", "object not found", "404 not found", ": 404: ",
+    ]
+    private static let denials = [
+        "permission denied", "access denied", "unauthorized", "forbidden", "signature we calculated",
+        "access key id you provided", " 401: ", " 403: ", "statuscode=403",
+    ]
+    private static let protections = ["not permitted", "not allowed", "worm protected"]
+
+    /// The first deletion that the storage has refused, unlike one that has failed for a passing reason.
+    static func refusedDeletion(in errors: String) -> String? {
+        // Azure's answer takes several lines.
+        let refused = errors.split(separator: "Remove(<", omittingEmptySubsequences: false).dropFirst().first { part in
+            let text = part.lowercased()
+            return (denials + protections).contains { text.contains($0) }
+        }
+        return refused.map {
+            "Remove(<"
+                + String($0.prefix { !$0.isNewline }).replacing(/returned error, retrying after [^:]*/, with: "failed")
+        }
+    }
 
     /// - Returns: `notFound` if the location has no repository, `unauthenticated` for a wrong password, `conflict` if
     ///   the repository is locked, `dataLoss` if it has corrupt data.
@@ -20,7 +42,7 @@ enum ResticFault {
             return Failure(
                 .resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
         }
-        if outcome.errors.contains(missingBucket) {
+        if outcome.errors.contains(missingBucket) || has("bucket not found") {
             return Failure(.notFound, "there is no repository at \(name): its bucket does not exist")
         }
         if let damage = ResticDamage(outcome.errors) {
@@ -48,14 +70,11 @@ enum ResticFault {
             return Failure(
                 .permissionDenied, "the host key of \(name) is unknown or has changed: \(addAgain) --known-hosts")
         }
-        if has(
-            "permission denied", "access denied", "unauthorized", "forbidden", "signature we calculated",
-            "access key id you provided")
-        {
+        if denials.contains(where: { has($0) }) {
             return Failure(
                 .permissionDenied, "the repository \(name) refuses access: \(addAgain) valid credentials\(detail)")
         }
-        if has("unable to open config file"), has("does not exist", "no such file or directory") {
+        if has("unable to open config file"), absences.contains(where: { has($0) }) {
             return Failure(
                 .notFound, "there is no repository at \(name): check the location, and that a shared folder is mounted")
         }
@@ -102,7 +121,7 @@ enum ResticFault {
         }
         let marks = [
             "subprocess ssh", "already locked", filePrefix, "Fatal", "retrying", "rror", "could not load", "env:",
-            "setpriv:",
+            "setpriv:", "Remove(<",
         ]
         let marked = marks.lazy.compactMap { mark in lines.last { $0.contains(mark) } }.first
         return masked(marked ?? "", of: repository)

@@ -33,6 +33,8 @@ struct ResticProcess: Sendable {
     var input: SharedDescriptor?
     var isBackground = true
     var keepsOutput = true
+    /// restic is stopped once the storage refuses a deletion.
+    var mustDelete = false
     /// The host name that restic sees, and writes into its locks.
     var hostname: String?
     var stall: Duration
@@ -155,7 +157,7 @@ struct ResticProcess: Sendable {
             if let killAt {
                 if now >= killAt { kill(-pid, SIGKILL) }
             } else if cancellation.isRequested.load(ordering: .relaxed) || output.isHopeless
-                || now - watch.since > stall
+                || mustDelete && output.isDeletionRefused || now - watch.since > stall
             {
                 if now - watch.since > stall { stalledFor = stall }
                 kill(pid, SIGINT)
@@ -216,6 +218,7 @@ private struct ResticOutput {
     private var rest: [UInt8] = []
     private var keptBytes = 0
     private var lacksBucket = false
+    private(set) var isDeletionRefused = false
     private(set) var errors: [UInt8] = []
     private(set) var status: Status?
     /// Everything that restic has written to both pipes.
@@ -230,7 +233,9 @@ private struct ResticOutput {
         bytes += UInt64(piece.count)
         if isError {
             errors = (errors + piece).suffix(ResticLimits.errorBytes)
-            if String(decoding: piece, as: UTF8.self).contains(ResticFault.missingBucket) { lacksBucket = true }
+            let text = String(decoding: piece, as: UTF8.self)
+            if text.contains(ResticFault.missingBucket) { lacksBucket = true }
+            if ResticFault.refusedDeletion(in: text) != nil { isDeletionRefused = true }
             return
         }
         if isTooLong { return }

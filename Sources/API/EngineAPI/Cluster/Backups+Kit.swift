@@ -98,12 +98,14 @@ extension BackupRequests {
     /// Creates the repositories of a kit that its owner has, and begins the backups.
     func beginKit(_ file: KitFile) async throws -> Response {
         _ = try Self.cluster(of: tables, with: file)
+        var hints: [String] = []
         if let own = file.StateRepository,
             try await !exists(file.stateRepository, usesMachineRole: own.MachineRole == true)
         {
             try await port.create(file.stateRepository)
+            hints = await deletionHints(of: file.stateRepository)
         }
-        let added = try await add(file.Repository, isOfKit: true)
+        let added = try await add(file.Repository, isOfKit: true, hints: hints)
         try await api.write { tables in
             var stored = try Self.cluster(of: tables, with: file)
             if tables.cluster?.kit == nil { stored.kit?.status.dueAt = api.cluster.now() }

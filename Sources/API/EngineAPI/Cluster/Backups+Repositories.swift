@@ -29,7 +29,7 @@ extension BackupRequests {
 
     /// Stores a repository once its credentials have opened it. The client chooses a new repository's password, so that
     /// a lost answer cannot lose it.
-    func add(_ request: Docker.RepositoryCreate, isOfKit: Bool = false) async throws -> Response {
+    func add(_ request: Docker.RepositoryCreate, isOfKit: Bool = false, hints: [String] = []) async throws -> Response {
         let known = tables.cluster?.repository(at: request.Location)
         let password = request.Password.flatMap { $0.isEmpty ? nil : $0 } ?? known?.password
         // Without a password, a random one tells whether the location has a repository.
@@ -69,12 +69,24 @@ extension BackupRequests {
             added.Hint =
                 "the recovery kit has the earlier credentials: renew it with `swarmctl kit create FILE --to \(name)`"
         }
+        var hints = [added.Hint].compactMap { $0 } + hints
+        // Any other repository may be added only to restore from it.
+        if outcome == .created || isOfKit && known == nil { hints += await deletionHints(of: repository) }
         try await api.write { [.update(.cluster(try $0.clusterAdding(repository)), bySpec: false)] }
-        if known == nil, outcome == .opened {
-            let hints = [added.Hint].compactMap { $0 } + (try await FormerBackups.awaitKitData(in: repository, self))
-            if !hints.isEmpty { added.Hint = hints.joined(separator: "; ") }
-        }
+        if known == nil, outcome == .opened { hints += try await FormerBackups.awaitKitData(in: repository, self) }
+        if !hints.isEmpty { added.Hint = hints.joined(separator: "; ") }
         return try Reply.json(added)
+    }
+
+    /// Tries whether a server lets old backups be removed. New ones can be made either way.
+    func deletionHints(of repository: BackupRepository) async -> [String] {
+        if StorageBackend(location: repository.location) == .local { return [] }
+        do {
+            try await port.tryDeletion(in: repository)
+            return []
+        } catch let failure as Failure where failure.code == .permissionDenied {
+            return [failure.message]
+        } catch { return ["it is unknown whether old backups can be removed: \(error)"] }
     }
 
     func removeRepository() async throws -> Response {

@@ -13,6 +13,8 @@ public protocol BackupPort: Sendable {
     func create(_ repository: BackupRepository) async throws
     /// An SFTP repository with the login that ssh takes from this node's files; nil if it takes none, or none works alone.
     func standalone(_ repository: BackupRepository) async throws -> BackupRepository?
+    /// - Throws: `permissionDenied` if the storage forbids deletion.
+    func tryDeletion(in repository: BackupRepository) async throws
     /// Whether the repository is a folder in the file system of this node's volumes.
     func sharesDisk(_ repository: BackupRepository) async throws -> Bool
 

@@ -35,6 +35,8 @@ struct BackupAdapter: BackupPort {
 
     func create(_ repository: BackupRepository) async throws { try await restic(repository).create() }
 
+    func tryDeletion(in repository: BackupRepository) async throws { try await restic(repository).tryDeletion() }
+
     func sharesDisk(_ repository: BackupRepository) async throws -> Bool {
         guard repository.name.hasPrefix("/") else { return false }
         let (state, folder) = (daemon.folder.path, repository.name)

@@ -142,6 +142,9 @@ public struct BackupSchedule: Sendable {
         }
     }
 
+    /// After a failure that no retry mends, the keep rules wait for the next backup.
+    public mutating func skipPrune(of plan: Plan) { entries[plan.order.volume]?.needsPrune = false }
+
     /// Nil for a volume without a plan, a faulty policy or a backup.
     public func status(of volume: String, savedAt: Timestamp?) -> BackupStatus? {
         guard let entry = entries[volume] else {

@@ -261,7 +261,9 @@ public final class VolumeBackups: Sendable {
             schedule.onFailure(job, isUsual ? QuotingText("") : QuotingText(of: error), now: Clock.now)
             switch job {
             case .backUp(let plan): log.warning("the backup of \(plan.order.volume) failed and is retried: \(error)")
-            case .prune(let plan): log.warning("old backups of \(plan.order.volume) are removed later: \(error)")
+            case .prune(let plan):
+                if (error as? Failure)?.code == .permissionDenied { schedule.skipPrune(of: plan) }
+                log.warning("old backups of \(plan.order.volume) are removed later: \(error)")
             }
         }
     }

@@ -34,6 +34,7 @@ public struct FakeBackups: BackupPort {
     public func verify(_ kit: KitFile) throws -> KitManifest { throw failure }
     public func create(_ repository: BackupRepository) throws { throw failure }
     public func standalone(_ repository: BackupRepository) -> BackupRepository? { nil }
+    public func tryDeletion(in repository: BackupRepository) throws { throw failure }
     public func sharesDisk(_ repository: BackupRepository) throws -> Bool { throw failure }
     public func store(clusterBackup: UploadBody, in repository: BackupRepository) throws -> String { throw failure }
 

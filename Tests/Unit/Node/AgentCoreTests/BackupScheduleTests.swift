@@ -91,6 +91,19 @@ import Testing
         #expect(schedule.next(time: midnight, now: start)?.job == .backUp(saved))
     }
 
+    @Test func aRefusedPruneKeepsItsFaultAndWaitsForTheNextBackup() throws {
+        var schedule = BackupSchedule()
+        let saved = try plan(lastRun: midnight, keep: "7d")
+        schedule.follow([saved], time: midnight)
+        schedule.onSuccess(.backUp(saved))
+        schedule.onFailure(.prune(saved), QuotingText("forbidden"), now: start)
+        schedule.skipPrune(of: saved)
+        #expect(schedule.next(time: midnight, now: start)?.job == .backUp(saved))
+        #expect(schedule.status(of: "data", savedAt: nil)?.keepFault == "forbidden")
+        schedule.onSuccess(.backUp(saved))
+        #expect(schedule.next(time: midnight, now: start)?.job == .prune(saved))
+    }
+
     @Test func withoutManagersOnlyVolumesInUseAreBackedUpAndNoneIsPruned() throws {
         var schedule = BackupSchedule()
         let saved = try plan(lastRun: midnight, keep: "7d")
