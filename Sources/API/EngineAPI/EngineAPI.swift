@@ -54,6 +54,8 @@ public struct EngineAPI: Sendable {
     var recordsCalls = true
     let nodeEvents: NodeEventLog
     let usageFeed: UsageFeed
+    /// Logs the failure of a write that must not fail its request.
+    let warn: @Sendable (String) -> Void
     let check: ServiceCheck
     let endContainers: MachineEnd
     /// Whom this copy of the API serves.
@@ -77,7 +79,7 @@ public struct EngineAPI: Sendable {
         registry: any RegistryPort, clusterVolumes: (any ClusterVolumePort)? = nil, backups: (any BackupPort)? = nil,
         kitRestore: (any KitRestorePort)? = nil, notifications: (any NotificationPort)? = nil,
         curves: CurveRecorder? = nil, buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
-        endContainers: @escaping MachineEnd,
+        warn: @escaping @Sendable (String) -> Void = { _ in }, endContainers: @escaping MachineEnd,
         check: @escaping ServiceCheck = { _, _ in [] }
     ) {
         self.cluster = cluster
@@ -95,6 +97,7 @@ public struct EngineAPI: Sendable {
         self.metrics = metrics
         self.curves = curves ?? CurveRecorder(containers: containers, metrics: metrics)
         self.registry = registry
+        self.warn = warn
         self.check = check
         self.endContainers = endContainers
         self.clusterVolumes = clusterVolumes

@@ -93,6 +93,7 @@ public actor Daemon {
                     folder: "\(settings.run)/builder"
                 ) { try await api.push($0, progress: $1) }
             },
+            warn: { [log] in log.warning("\($0)") },
             endContainers: { [self] in try await endContainers() },
             check: { spec, tables in
                 let existing = tables.service(named: spec.name)

@@ -56,7 +56,9 @@ extension EngineAPI {
         }
         if steps(tables).isEmpty { return }
         // A lost mark must not prevent the repair of a service. The change itself reports a cluster that cannot write.
-        try? await writeInSteps { tables, _ in steps(tables) }
+        do { try await writeInSteps { tables, _ in steps(tables) } } catch {
+            warn("the history of \(service.spec.name) may lack the outcome of its version: \(error)")
+        }
     }
 
     fileprivate func stackRevisions(_ name: String) async throws -> Response {
@@ -192,7 +194,9 @@ extension EngineAPI {
                     HistoryID(value: cluster.freshID()), rollbackOf: name, to: plan?.target.number ?? 0,
                     by: before.storedAuthor(caller, ofStack: name, now: now), at: now)
                 // An error would make the caller repeat a rollback that has happened, and so undo it.
-                _ = try? await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now()))
+                do { _ = try await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now())) } catch {
+                    warn("the history of \(name) may lack its rollback: \(error)")
+                }
             }
         }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
