@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import IMAGE, PYTHON, LabCase, Result, basic, eventually, slow
+from peers.databases.cell import Cell
 
 Keys = dict[str, Any]
 # The variables choose the release's behaviour.
@@ -75,6 +76,11 @@ MISTAKES = {
         ("unhealthy", "warming up", "raise start_period"),
         shows_after_seconds=3,
     ),
+    "missing_check": Mistake(
+        {"healthcheck": IMPATIENT["healthcheck"] | {"test": "no-curl -f localhost || exit 1"}},
+        ("cannot run the program of its health check", "no-curl: not found", "disable: true"),
+        shows_after_seconds=3,
+    ),
 }
 # Only the edition asks for an answer. gunicorn listens before it loads the application.
 UNANSWERED = {
@@ -86,9 +92,7 @@ UNANSWERED = {
 QUICK = {"missing_variable_in_update", "failing_worker_with_edition"}
 
 
-@basic
-@unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
-class Mistakes(LabCase):
+class Site(LabCase):
     at_once, budget_seconds = 6, 150
 
     def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
@@ -128,6 +132,9 @@ class Mistakes(LabCase):
     def problems(self) -> str:
         found = self.bed.get("/swarm/problems")["Problems"]
         return str([one for one in found if one.get("Stack") == self.name or f"{self.name}_" in str(one)])
+
+    def advice(self) -> str:
+        return str([one for one in self.bed.get("/swarm/problems")["Advice"] if one.get("Stack") == self.name])
 
     def release(self, has_edition: bool = False, **keys: Any) -> None:
         self.deploy(self.file(variables(RELEASE="1") | keys, has_edition))
@@ -178,6 +185,10 @@ class Mistakes(LabCase):
         self.becomes(self.visit, "200 2")
         return result
 
+
+@basic
+@unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
+class Mistakes(Site):
     def test_crash_of_a_worker_after_its_first_seconds(self) -> None:
         script = "sleep 2; echo no queue; yes '    at frame' | head -n 30; exit 1"
         worker = {"image": IMAGE, "command": ["sh", "-c", script]}
@@ -330,6 +341,116 @@ class Mistakes(LabCase):
     @slow
     def test_repair_with_sleep_and_edition(self) -> None:
         self.test_repair_with_sleep(has_edition=True)
+
+
+DJANGO_APP = """
+import os, threading, time
+from django.conf import settings
+from django.core.wsgi import get_wsgi_application
+from django.http import HttpResponse, HttpResponseRedirect
+from django.urls import path
+MIDDLEWARE = ["django.middleware.security.SecurityMiddleware", "django.middleware.common.CommonMiddleware"]
+ALLOWED_HOSTS, ROOT_URLCONF, SECRET_KEY, TIME_ZONE, USE_I18N = [".test"], "shop", "only for tests", "UTC", False
+home = lambda request: HttpResponse(os.environ["RELEASE"])
+exec(os.environ.get("AT_START", ""))
+settings.configure(**{name: value for name, value in globals().items() if name.isupper()})
+urlpatterns = [path("", home)]
+app = get_wsgi_application()
+"""
+WRONG_HOST = variables(AT_START="ALLOWED_HOSTS = ['localhost']")
+REFUSED_HOST = Mistake(WRONG_HOST, ("with 400", "ALLOWED_HOSTS", "x-readiness"))
+TO_HTTPS = "SECURE_SSL_REDIRECT = True"
+STOP_FIRST = {"deploy": {"update_config": {"order": "stop-first"}}}
+
+
+class DjangoMistakes(Site, Cell):
+    def file(self, keys: Keys, has_edition: bool = True, **others: Keys) -> Keys:
+        self.build("notes:1")
+        web = {"image": "notes:1", "volumes": [], "entrypoint": "python3 -Bm gunicorn --chdir / -b :8000"}
+        file = super().file(web | {"command": "shop:app"} | keys, has_edition, **others)
+        return file | {"configs": {"shop.py": {"content": DJANGO_APP}}}
+
+    def answers(self, status: int) -> None:
+        self.becomes(lambda: self.visit()[:3], str(status))
+
+    def test_unknown_host(self) -> None:
+        self.with_edition(REFUSED_HOST)
+
+    def test_redirect_to_itself(self) -> None:
+        """Only the stored answer can decide, because the former task has stopped."""
+        self.release(has_edition=True, **STOP_FIRST)
+        mistake = Mistake(variables(AT_START=TO_HTTPS) | STOP_FIRST, ("redirects", "SECURE_PROXY_SSL_HEADER"))
+        self.fail_with(mistake, 2, has_edition=True)
+        self.becomes(self.visit, "200 1")
+
+    @slow
+    def test_unknown_host_with_the_first_use_of_the_edition(self) -> None:
+        self.release()
+        self.fail_with(REFUSED_HOST, 2, has_edition=True)
+        self.becomes(self.visit, "200 1")
+
+    def deploys(self, code: str, status: int) -> None:
+        self.release(has_edition=True)
+        self.assertNotIn("visitors", self.deploy(self.file(variables(AT_START=code))).output)
+        self.answers(status)
+
+    def test_new_login(self) -> None:
+        self.deploys("home = lambda request: HttpResponseRedirect('/login/?next=/')", 302)
+
+    @slow
+    def test_new_password(self) -> None:
+        self.deploys("home = lambda request: HttpResponse(status=401)", 401)
+
+    @slow
+    def test_redirect_with_a_cookie(self) -> None:
+        self.deploys("home = lambda request: HttpResponseRedirect('/', headers={'Set-Cookie': 'seen=1'})", 302)
+
+    @slow
+    def test_redirect_that_trusts_the_front_door(self) -> None:
+        self.deploys(f"{TO_HTTPS}; SECURE_PROXY_SSL_HEADER = ('HTTP_X_FORWARDED_PROTO', 'https')", 301)
+
+    @slow
+    def test_site_that_has_always_refused(self) -> None:
+        self.assertIn("ALLOWED_HOSTS", self.deploy(self.file(WRONG_HOST)).stderr)
+        self.deploy(self.file(WRONG_HOST | {"hostname": "second"}))
+        self.succeed(self.file({}))
+        self.swarmctl("stack", "rollback", self.name)
+        self.answers(400)
+
+    @slow
+    def test_first_release_that_redirects_to_itself(self) -> None:
+        self.assertIn("X-Forwarded-Proto", self.deploy(self.file(variables(AT_START=TO_HTTPS))).stderr)
+        self.assertIn("redirect-loop/", self.advice())
+
+    @slow
+    def test_intended_refusal(self) -> None:
+        self.release(has_edition=True)
+        self.deploy(self.file(WRONG_HOST | {"x-readiness": {"tcp": 8000}}))
+        self.answers(400)
+
+    def starve(self, keys: Keys, words: str, kind: str) -> None:
+        """gunicorn's master outlives its workers, so the task neither fails nor answers."""
+        path = self.write("starved.yml", self.file(keys))
+        deploy = self.command("swarmctl", "stack", "deploy", "--resolve-image=never", "--timeout=60s", "-c", path)
+        client = self.spawn([*deploy, self.name], stderr=subprocess.STDOUT, text=True)
+        self.assertTrue(any(words in line for line in client.stdout))
+        self.assertIn(f"{kind}/{self.name}_web", self.advice())
+        self.assertEqual(client.wait(), 3)
+
+    @slow
+    def test_workers_without_memory(self) -> None:
+        keys = variables(AT_START="time.sleep(3); b'x' * (300 << 20)") | {"mem_limit": "96M", "memswap_limit": "96M"}
+        self.starve(keys, "lack of memory. Its limit is 96 MiB", "memory-kill")
+
+    @slow
+    def test_workers_without_threads(self) -> None:
+        code = "home = lambda request: [threading.Thread(target=time.sleep, args=[9]).start() for _ in range(20)]"
+        self.starve(variables(AT_START=code) | {"pids_limit": 12}, "Its limit is 12", "refused-fork")
+
+    @slow
+    def test_probe_and_limits_that_fit(self) -> None:
+        self.succeed(self.file({"x-readiness": {"http": "8000/"}, "mem_limit": "256M", "pids_limit": 12}))
+        self.assertNotRegex(self.advice(), "memory-kill|refused-")
 
 
 def add_tests(check: Callable[[Mistakes, Mistake], None], mistakes: dict[str, Mistake]) -> None:

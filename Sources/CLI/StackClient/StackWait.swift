@@ -69,7 +69,8 @@ struct StackWait {
             if verdict == .converged {
                 printer.end()
                 if let failure = scope.overtaken { throw failure }
-                for warning in progress.services.compactMap(\.progress.portWarning) {
+                let findings = mistakes.findings(of: progress.services.flatMap(\.progress.running), among: look.tasks)
+                for warning in progress.services.compactMap(\.progress.portWarning) + findings {
                     engine.output.warning(warning)
                 }
                 if !options.quiet { try await report(progress, after: .now - (beginning ?? start)) }

@@ -321,6 +321,7 @@ public struct ContainerStatus: Hashable, Sendable {
     public var runningSince: Timestamp?
     /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
     public var exposedPort: UInt16 = 0
+    public var findings: TaskFindings = []
     /// The TCP ports at which clients reach the program, sorted. Updated while the task serves or awaits its first check.
     public var listeningPorts: [UInt16] = []
 
@@ -348,6 +349,8 @@ extension ContainerStatus: StructMessage {
         try coder.field(7, "exposed_port", &exposedPort)
         try coder.list(8, "listening_ports", &listeningPorts)
         coder.uses(.listeningPort, if: !listeningPorts.isEmpty)
+        try coder.field(9, "findings", &findings.rawValue)
+        coder.uses(.finding, if: !findings.isEmpty)
     }
 }
 

@@ -18,6 +18,7 @@ public struct NodeRoutes: Hashable, Sendable {
     public static let maximumDestinations = 128
     public static let maximumLocalOverlaps = 16
     public static let maximumUnguardedRanges = 128
+    private static let maximumTakenPorts = 32
     private static let nameBytes = 255
     private static let privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"].compactMap { IPv4Network($0) }
 
@@ -30,6 +31,7 @@ public struct NodeRoutes: Hashable, Sendable {
     public var shortfalls: [Shortfall] = []
     /// The gaps in the node's firewall, which it reports together with its routes.
     public var unguardedPorts: [UnguardedPorts] = []
+    public var takenPorts: [TakenPort] = []
 
     public init(_ destinations: [IPv4Network] = [], localOverlaps: [LocalOverlap] = []) {
         self.destinations = destinations
@@ -59,6 +61,8 @@ public struct NodeRoutes: Hashable, Sendable {
         let named = localOverlaps.filter { $0.network.utf8.count <= Self.nameBytes }
         result.localOverlaps = Array(named.prefix(Self.maximumLocalOverlaps))
         result.unguardedPorts = Array(unguardedPorts.prefix(Self.maximumUnguardedRanges))
+        let taken = takenPorts.filter { $0.owner.utf8.count <= 2 * Self.nameBytes }
+        result.takenPorts = Array(taken.prefix(Self.maximumTakenPorts))
         return result
     }
 }
@@ -81,6 +85,7 @@ extension NodeRoutes: StructMessage {
         try coder.list(3, "local_overlaps", &localOverlaps)
         try coder.list(4, "unguarded_ports", &unguardedPorts)
         coder.uses(.unguardedPort, if: !unguardedPorts.isEmpty)
+        try coder.list(20, "taken_ports", &takenPorts)
         try coder.list(10, "shortfalls", &shortfalls)
         coder.uses(.shortfall, if: !shortfalls.isEmpty)
     }

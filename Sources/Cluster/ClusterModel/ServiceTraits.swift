@@ -13,6 +13,8 @@ public struct ServiceTraits: Hashable, Sendable {
     public var dependencies: [String] = []
     /// ``ContainerSpec/runsDatabaseServer``.
     public var isDatabase = false
+    /// The host name that its HTTP readiness probe tries besides `localhost`.
+    public var probeHost: String?
 
     public init() {}
 
@@ -22,6 +24,9 @@ public struct ServiceTraits: Hashable, Sendable {
         memberGroup = spec.memberGroup.map(cut)
         dependencies = spec.dependencyKeys.prefix(Self.dependencyCount).flatMap { spec.namesakes(of: cut(String($0))) }
         isDatabase = spec.task.container.runsDatabaseServer
+        if case .http(let http)? = spec.task.container.readiness?.probe {
+            probeHost = http.host(among: spec.httpRoutes)
+        }
     }
 }
 
@@ -33,10 +38,18 @@ extension ServiceTraits: StructMessage {
         try coder.field(2, "member_group", &memberGroup)
         try coder.list(3, "dependencies", &dependencies)
         try coder.field(4, "is_database", &isDatabase)
+        try coder.field(5, "probe_host", &probeHost)
     }
 }
 
 extension ServiceSpec {
     /// The names in `depends_on` as written; resolve them with ``namesakes(of:)``.
     public var dependencyKeys: [Substring] { labels[ServiceSpec.dependenciesLabel]?.split(separator: ",") ?? [] }
+}
+
+extension Readiness.HTTP {
+    /// A host name of the route to the probe's port, or else of the first route.
+    public func host(among routes: [HTTPRoute]) -> String? {
+        (routes.first { $0.port == port } ?? routes.first).map { FirstAnswer($0).host }
+    }
 }

@@ -109,6 +109,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case boundFolder
     /// ``ServiceProcedure/edition`` and ``ServiceProcedure/appliesUserNamespace``.
     case fileReading
+    /// ``TaskFindings``, ``TakenPort`` and ``DoorStatus/refusingRoutes``.
+    case finding
     case shortfall
 
     /// The first version that reads it.
@@ -127,6 +129,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             EngineVersion(0, 5, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
+        case .finding: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
@@ -175,6 +178,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"
         case .routeOption: "a route with compress, sticky or redirects"
+        case .finding: "a finding about a task, a route or a port"
         case .routeFault: "a route whose requests fail"
         case .jobTimeout: "the timeout of a scheduled job"
         case .commandLease: "a command in a new container of a service"
@@ -278,13 +282,13 @@ extension MessageCoder {
 }
 
 extension Transaction {
-    /// Whether the transaction holds only task status reports without a cause, a quote or ports. Any new feature
-    /// in them was already introduced by the tasks.
+    /// Whether the transaction holds only task status reports without a cause, a quote, ports or findings. Any new
+    /// feature in them was already introduced by the tasks.
     private var isOfReports: Bool {
         changes.allSatisfy { change in
             guard case .observeTask(_, let status) = change else { return false }
             return status.statedCause == nil && status.quotedBytes == 0
-                && status.container?.listeningPorts.isEmpty != false
+                && status.container?.listeningPorts.isEmpty != false && status.findings.isEmpty
         }
     }
 

@@ -20,7 +20,7 @@ enum TaskFactory {
             endpointMode: service.spec.endpointMode,
             desiredState: desired, status: status(of: service.spec.task, ports: service.spec.ports, now: now),
             notBefore: notBefore, isOfJob: service.spec.mode.isJob, isCanary: service.isTestingCanary,
-            predecessorPorts: service.provenPorts)
+            predecessorPorts: service.portsForSuccessor)
     }
 
     /// A task that needs no addresses or ports starts as pending and skips `AllocationLoop`.
@@ -60,7 +60,7 @@ enum TaskFactory {
             serviceVersion: task.serviceVersion, spec: task.spec, sharedSpec: task.sharedSpec,
             endpointMode: task.endpointMode, ports: task.ports,
             desiredState: desired, status: status(of: task.spec, ports: task.ports, now: now),
-            notBefore: notBefore, isOfJob: task.isOfJob, predecessorPorts: service.provenPorts)
+            notBefore: notBefore, isOfJob: task.isOfJob, predecessorPorts: service.portsForSuccessor)
     }
 
     /// A task that is created as complete, since another task has already done the slot's work.

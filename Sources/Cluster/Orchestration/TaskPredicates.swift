@@ -187,7 +187,7 @@ extension Node {
             guard var description else { return nil }
             (description.overlayKey, description.overlayEndpoint, description.certificate) = ([], "", nil)
             (description.agentPort, description.volumes) = (nil, nil)
-            description.frontDoor.failingRoutes = []
+            (description.frontDoor.failingRoutes, description.frontDoor.refusingRoutes) = ([], [])
             return description
         }
         // Constraints may refer to the address.

@@ -43,6 +43,17 @@ extension ProxyConfiguration {
             """)
     }
 
+    /// The map in which the proxy counts each route's refusals, because its statistics have only classes of statuses.
+    static let refusalsFile = "refusals.map"
+
+    private mutating func countRefusals(of route: ProxyPlan.Route) {
+        let map = file(Self.refusalsFile, [])
+        let statuses = FirstAnswer.refusingStatuses.map(\.description).joined(separator: " ")
+        add(
+            "http-response set-map(\(map)) \(route.backend) %[str(\(route.backend)),map(\(map),0),add(1)] "
+                + "if { status \(statuses) }")
+    }
+
     mutating func addBackends(of route: ProxyPlan.Route) {
         let settings = route.settings
         for isCanary in route.canary == nil ? [false] : [false, true] {
@@ -92,6 +103,7 @@ extension ProxyConfiguration {
         addEntityTagRules(of: route)
         addUpgradeRules(of: route)
         if route.canary != nil { countFailedCalls() }
+        countRefusals(of: route)
         if settings.stripsPath {
             add("http-request deny deny_status 400 unless \(route.hasExactPrefix)")
             // URL parsers would read the rest of `/prefix/\host/x` as another host.

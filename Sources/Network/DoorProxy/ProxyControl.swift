@@ -37,7 +37,9 @@ package final class ProxyControl: Sendable {
     private var splitter: SplitterProcess { SplitterProcess(proxy: process) }
     package var status: DoorStatus {
         var status = current.withLock { $0 }
-        if status.isServing { status.failingRoutes = routeHealth.withLock { $0.faults } }
+        if status.isServing {
+            (status.failingRoutes, status.refusingRoutes) = routeHealth.withLock { ($0.faults, $0.refusals) }
+        }
         return status
     }
     package var abandonedRequests: [String: UInt64] { routeHealth.withLock { $0.abandoned } }
@@ -159,7 +161,13 @@ package final class ProxyControl: Sendable {
             if meter.outcomes.values.contains(where: \.hasInterimAnswer) {
                 cut = await read { $0.takeCutBackends() } ?? []
             }
-            routeHealth.withLock { $0.take(meter.outcomes, cut: cut, plan, at: Clock.wallTime, now: Clock.now) }
+            var refused: [String: UInt64] = [:]
+            if meter.outcomes.values.contains(where: { $0.clientErrors > 0 }) {
+                refused = await read { $0.takeRefusals() } ?? [:]
+            }
+            routeHealth.withLock {
+                $0.take(meter.outcomes, cut: cut, refused: refused, plan, at: Clock.wallTime, now: Clock.now)
+            }
         }
     }
 

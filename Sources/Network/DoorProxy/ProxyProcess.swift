@@ -57,6 +57,18 @@ struct ProxyProcess: Sendable {
         return Set(answer.split(whereSeparator: \.isWhitespace).map { String($0) })
     }
 
+    /// The refusals since the last call, by ``ProxyPlan/Route/backend``.
+    func takeRefusals() -> [String: UInt64] {
+        guard let map = runningName.map({ "\($0)/\(ProxyConfiguration.refusalsFile)" }),
+            let answer = try? ask(["show map \(map)", "clear map \(map)"])
+        else { return [:] }
+        var counts: [String: UInt64] = [:]
+        for words in answer.split(separator: "\n").map({ $0.split(separator: " ") }) where words.count == 3 {
+            counts[String(words[1])] = UInt64(words[2])
+        }
+        return counts
+    }
+
     var hasKeeper: Bool { keeper?.isAlive == true }
 
     /// A proxy that has lost its keeper is left running.

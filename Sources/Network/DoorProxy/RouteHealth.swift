@@ -8,6 +8,8 @@ struct RouteHealth: Sendable {
     /// The requests that a route's tasks got between two samples.
     struct Outcomes: Sendable {
         var good: UInt64 = 0
+        /// The part of ``good`` with a status from 400 on.
+        var clientErrors: UInt64 = 0
         /// Answers with a status from 500 on.
         var bad: UInt64 = 0
         /// Requests that ended without an answer.
@@ -23,6 +25,8 @@ struct RouteHealth: Sendable {
     private struct Window: Sendable {
         var requests = 0.0
         var errors = 0.0
+        var refused = 0.0
+        var refusal: RouteFault?
         var goodInARow: UInt64 = 0
         var usedAt: Instant
         var fault: RouteFault?
@@ -47,6 +51,8 @@ struct RouteHealth: Sendable {
     /// The requests in a window, unless one sample has more.
     private static let judgedRequests = 10.0
     private static let leastErrors = 5.0
+    /// The share of refused requests at which a route is reported, until it falls below a half.
+    private static let refusedShare = 0.8
     private static let leastHangUps: UInt64 = 10
     /// A route's requests are forgotten after this time without another.
     private static let retention = Duration.seconds(3600)
@@ -57,8 +63,10 @@ struct RouteHealth: Sendable {
     /// The total of ``Outcomes/abandoned`` by ``ProxyPlan/Route/backend``.
     private(set) var abandoned: [String: UInt64] = [:]
 
-    var faults: [RouteFault] {
-        let found: [RouteFault] = windows.values.compactMap { $0.fault ?? $0.cut?.fault }
+    var faults: [RouteFault] { report(windows.values.compactMap { $0.fault ?? $0.cut?.fault }) }
+    var refusals: [RouteFault] { report(windows.values.compactMap { $0.refusal }) }
+
+    private func report(_ found: [RouteFault]) -> [RouteFault] {
         let all = found.sorted { ($0.service, $0.route) < ($1.service, $1.route) }
         return Array(all.prefix(RouteFault.limit))
     }
@@ -70,7 +78,8 @@ struct RouteHealth: Sendable {
 
     /// - Parameter cut: see ``ProxyProcess/takeCutBackends()``.
     mutating func take(
-        _ outcomes: [String: Outcomes], cut: Set<String> = [], _ plan: ProxyPlan, at time: Timestamp, now: Instant
+        _ outcomes: [String: Outcomes], cut: Set<String> = [], refused: [String: UInt64] = [:], _ plan: ProxyPlan,
+        at time: Timestamp, now: Instant
     ) {
         let (earlier, totals) = (exchange(&windows, with: [:]), exchange(&abandoned, with: [:]))
         for route in plan.routes {
@@ -98,6 +107,15 @@ struct RouteHealth: Sendable {
                 window.fault = RouteFault(
                     service: route.service, route: UInt64(route.settings.number), since: time,
                     isSilent: silent > new.bad)
+            }
+            window.refused = window.refused * weight + Double(min(new.clientErrors, refused[route.backend] ?? 0))
+            if window.refused * 2 < window.requests {
+                window.refusal = nil
+            } else if window.refusal == nil,
+                window.refused >= max(Self.leastErrors, window.requests * Self.refusedShare)
+            {
+                window.refusal = RouteFault(
+                    service: route.service, route: UInt64(route.settings.number), since: time, isSilent: false)
             }
             if !cut.isDisjoint(with: route.stableBackends + route.canaryBackends) {
                 let first = RouteFault(

@@ -105,6 +105,7 @@ extension RouteHealth.Outcomes {
         let refused = min(new("req_tot"), new("hrsp_5xx"))
         good += new("req_tot") - refused
         bad += refused
+        clientErrors += new("hrsp_4xx")
         if new("hrsp_1xx") > 0 { hasInterimAnswer = true }
         silent += lost
         let left = min(lost, new("cli_abrt"))

@@ -67,6 +67,30 @@ extension NodeNetwork {
         }?.serviceName
     }
 
+    /// The ingress ports that this node leaves to other programs.
+    ///
+    /// - Parameter planned: ports to examine too, although no service publishes them yet.
+    public func takenPorts(among planned: [PortConfig] = []) async -> [TakenPort] {
+        guard let threads else { return [] }
+        var found = threads.kernel.takenPorts
+        var wanted: [BoundPort] = []
+        for port in planned where port.mode == .ingress && port.publishedPort != 0 && service(with: port) == nil {
+            let all = BoundPort(
+                protocol: port.protocol, number: port.publishedPort, binding: port.binding ?? .everywhere)
+            if let other = holder(of: port, at: .allIPv4, against: nil), other.isPlain,
+                other.task.ports.contains(where: { $0.publishedPort == all.number && $0.binding?.isWide == true })
+            {
+                found.append(all.taken(by: other.title))
+            } else if let led = all.led {
+                wanted.append(led)
+            }
+        }
+        if wanted.isEmpty { return found }
+        // After an error, the report of the published port follows.
+        let more = try? await threads.thread.run { [wanted] in threads.process.takenPorts(among: wanted) }
+        return found + (more ?? [])
+    }
+
     /// Finds a free host port: the first in `range` or, if that is nil, any ephemeral port.
     ///
     /// - Parameters:
@@ -109,12 +133,30 @@ extension PortConfig {
     fileprivate var title: String { "\(publishedPort)/\(`protocol`.word)" }
 }
 
+extension BoundPort {
+    fileprivate func taken(by owner: String) -> TakenPort {
+        TakenPort(`protocol`, number: number, address: binding.ipv4Address, owner: owner)
+    }
+}
+
+extension NetworkProcess {
+    /// The ports at which host programs listen. `network check` reports sockets that cannot be read.
+    fileprivate func takenPorts(among ports: [BoundPort]) -> [TakenPort] {
+        let sockets = Set(ports.map(\.protocol)).flatMap { (try? programSockets($0)) ?? [] }
+        return ports.compactMap { port in
+            PortOwner.name(sockets.filter { $0.port.covers(port) }).map { port.taken(by: $0) }
+        }
+    }
+}
+
 /// The state of published ports.
 struct HostPortState {
     var claims: PortClaims
     var numbers: InnerPorts
     /// Ingress ports whose conflict with a host program or a container has already been reported.
     var reported: Set<BoundPort> = []
+    /// The same ports with their owners, for the managers.
+    var taken: [TakenPort] = []
     /// The containers' own numbers of the ports that only this node publishes.
     var targetPorts: [BoundPort: UInt16] = [:]
 }
@@ -130,6 +172,12 @@ extension KernelNetwork {
             }
             let others = Set(table.ports.flatMap(\.portsOfPrograms)).union(table.containerPorts.keys)
             let news = others.subtracting(current.reported)
+            // A program that is just restarting has no name yet.
+            if others != current.reported || others.count != current.taken.count {
+                let programs = process.takenPorts(among: others.filter { table.containerPorts[$0] == nil })
+                current.taken = (programs + table.containerPorts.map { $0.key.taken(by: $0.value) })
+                    .sorted { $0.number < $1.number }
+            }
             current.reported = others
             current.targetPorts = [:]
             for port in table.ports where !port.isShared {

@@ -29,6 +29,10 @@ final class KernelSlot: Sendable {
         kernel.withLock { $0 }.map { present in present.unguardedPorts.withLock { $0 } } ?? []
     }
 
+    var takenPorts: [TakenPort] {
+        kernel.withLock { $0 }.flatMap { present in present.hostPorts.withLock { $0?.taken } } ?? []
+    }
+
     /// Reopens the namespace of an earlier run, or creates one with its link to the host.
     func open() throws -> KernelNetwork {
         if let present = kernel.withLock({ $0 }) { return present }

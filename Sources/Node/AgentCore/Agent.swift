@@ -43,7 +43,7 @@ public struct Agent: Sendable {
     /// Monitors of the running tasks that have a readiness probe.
     var readiness: [TaskID: ReadinessMonitor] = [:]
     /// Monitors of the running tasks that clients can reach.
-    private var ports: [TaskID: PortMonitor] = [:]
+    private(set) var ports: [TaskID: PortMonitor] = [:]
     private var serving = ServingTasks()
     /// Containers that could not be stopped or removed.
     private var failures: [TaskID: Backoff] = [:]
@@ -376,7 +376,8 @@ public struct Agent: Sendable {
     ///
     /// - Parameter output: the check's output, whose last line explains an unhealthy task.
     public mutating func onHealthResult(
-        _ id: TaskID, exitCode: Int32?, output: String = "", now: Instant, wallClock: Timestamp
+        _ id: TaskID, exitCode: Int32?, output: String = "", lacksProgram: Bool = false, now: Instant,
+        wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .running else { return [] }
         health[id]?.onResult(exitCode: exitCode, now: now)
@@ -398,7 +399,7 @@ public struct Agent: Sendable {
         case .unhealthy:
             status.isServing = false
             let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
-            status.cause = .unhealthy
+            status.statedCause = lacksProgram ? .missingCheck : Cause(TaskCause.unhealthy)
             let quote = line.map { ": \($0.prefix(AgentLimits.healthOutputCharacters))" }
             status.setError(Agent.unhealthy, quoting: quote ?? "")
             return move(id, to: .stopping, status) + [stopDirective(record)]
@@ -421,7 +422,7 @@ public struct Agent: Sendable {
         let wasUnhealthy = record.status.container?.health == .unhealthy
         if wasUnhealthy {
             status.state = .failed
-            status.cause = .unhealthy
+            status.statedCause = record.status.statedCause == .missingCheck ? .missingCheck : Cause(TaskCause.unhealthy)
             let error = record.status.error
             let output = record.status.cause == .unhealthy ? error.dropFirst(Agent.unhealthy.count) : ""
             status.setError("task: \(Agent.unhealthy) (exit \(exit.code))", quoting: String(output))
@@ -609,6 +610,7 @@ extension Agent {
         }
         // Only the preparation sees the image.
         if phase != .prepared { status.container?.exposedPort = record.status.container?.exposedPort ?? 0 }
+        status.container?.findings.formUnion(record.status.findings)
         let isNews = record.status != status
         record.phase = phase
         record.status = status
@@ -662,10 +664,18 @@ extension Agent {
     public mutating func onReadinessAnswer(
         _ id: TaskID, _ answer: String?, httpStatus: UInt16? = nil, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
+        onProbed(id, ProbeAnswer(fault: answer, httpStatus: httpStatus), now: now, wallClock: wallClock)
+    }
+
+    /// Handles the result of a probe that has followed its ``ProbePlan``.
+    public mutating func onProbed(_ id: TaskID, _ answer: ProbeAnswer, now: Instant, wallClock: Timestamp)
+        -> [Directive]
+    {
         guard let record = records[id], record.phase == .running, readiness[id] != nil || ports[id]?.firstAnswer != nil
         else { return [] }
-        ports[id]?.firstAnswer?.onAnswer(answer, httpStatus: httpStatus, now: now)
-        readiness[id]?.onAnswer(answer, httpStatus: httpStatus, now: now)
+        ports[id]?.firstAnswer?.onAnswer(answer, of: record.task, now: now)
+        readiness[id]?.onAnswer(answer.fault, httpStatus: answer.httpStatus, now: now)
+        if answer.fault == nil { records[id]?.probeHost = answer.host }
         return rejudge(record.status, of: id, now: now, wallClock: wallClock)
     }
 

@@ -29,6 +29,8 @@ public enum AgentLimits {
     static let furtherPortTimeout = Duration.seconds(1)
     /// How long an awaited port must have been open on loopback alone before that counts against the task.
     static let loopbackTimeout = Duration.seconds(10)
+    /// How long a new task must have turned visitors away before that fails its update.
+    static let refusalTimeout = Duration.seconds(10)
     /// Timeout of one request for a new task's first answer. Frameworks compile and connect during that request.
     static let firstAnswerTimeout = Duration.seconds(30)
     /// Ports that a task's status names in one list.

@@ -28,6 +28,8 @@ public struct TaskRecord: Hashable, Sendable {
     public var healthcheck: Healthcheck?
     /// The effective log driver: the service's, with the node's defaults.
     public var logDriver: LogDriver?
+    /// The route's host name with which the readiness probe has last passed; nil if it needed none.
+    public var probeHost: String?
     /// The TCP ports that the image exposes. Not saved: a restarted daemon prepares an unstarted task again.
     var imagePorts: Set<UInt16> = []
 

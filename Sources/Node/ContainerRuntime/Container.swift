@@ -337,10 +337,13 @@ extension Container {
     /// - Parameters:
     ///   - addresses: the container's own addresses, for a program that does not listen on loopback.
     ///   - question: the request; empty to test only that the port accepts a connection.
+    ///   - avoidsLoopback: whether to try `addresses` first. Servers trust the forwarded headers of a client on loopback.
+    ///   - isEnough: whether to stop reading, once the first line has arrived.
     /// - Returns: the start of the response, including its first line; empty if the request is empty.
     /// - Throws: ``Failure`` with a message for users.
     public func ask(
-        port: UInt16, at addresses: [IPv4Address] = [], _ question: [UInt8] = [], within limit: Duration
+        port: UInt16, at addresses: [IPv4Address] = [], _ question: [UInt8] = [], within limit: Duration,
+        avoidsLoopback: Bool = false, isEnough: @escaping @Sendable ([UInt8]) -> Bool = { _ in true }
     ) async throws -> [UInt8] {
         let network = SharedDescriptor(try openNetworkNamespace())
         let deadline = Clock.now + limit
@@ -349,9 +352,10 @@ extension Container {
                 try Namespaces.network.enter(network.descriptor)
             } catch { throw Failure(.internal, "cannot enter the network of container \(id): \(error)") }
             do throws(Errno) {
-                let places = ["127.0.0.1", "::1"] + addresses.map(\.description)
+                let (loopback, own) = (["127.0.0.1", "::1"], addresses.map(\.description))
+                let places = avoidsLoopback ? own + loopback : loopback + own
                 let socket = try PortProbe.socket(to: port, at: places, until: deadline)
-                return try question.isEmpty ? [] : PortProbe.answer(to: question, on: socket, until: deadline)
+                return try question.isEmpty ? [] : PortProbe.answer(to: question, on: socket, until: deadline, isEnough)
             } catch .timedOut {
                 throw Failure(.deadlineExceeded, "port \(port) has not answered within \(limit)")
             } catch { throw Failure(.unavailable, "port \(port): \(error)") }
@@ -377,7 +381,8 @@ private enum PortProbe {
     }
 
     static func answer(
-        to question: [UInt8], on socket: borrowing OwnedDescriptor, until deadline: Instant
+        to question: [UInt8], on socket: borrowing OwnedDescriptor, until deadline: Instant,
+        _ isEnough: ([UInt8]) -> Bool
     ) throws(Errno) -> [UInt8] {
         var rest = question[...]
         while !rest.isEmpty {
@@ -385,7 +390,7 @@ private enum PortProbe {
             rest = rest.dropFirst(try InternetSocket.write(rest, to: socket))
         }
         var heard: [UInt8] = []
-        while heard.count < RuntimeLimits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) {
+        while heard.count < RuntimeLimits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) || !isEnough(heard) {
             try wait(for: POLLIN, on: socket, until: deadline)
             do throws(Errno) {
                 let piece = try socket.read(upTo: RuntimeLimits.probeAnswerBytes)
@@ -460,6 +465,9 @@ extension Container {
             return kills ?? 0 > 0
         }
     }
+
+    /// The kills for memory and the refused forks since it started. Reading these counters waits for no disk.
+    public var limitHits: (kills: UInt64, forks: UInt64) { (paths.cgroup.outOfMemoryKills, paths.cgroup.refusedForks) }
 
     /// The pids of the container's processes in the node's pid namespace, sorted.
     public func processes() async throws -> [Int32] {

@@ -184,12 +184,25 @@ public actor Worker {
         report(.heartbeat(usage.take(), volumes, removed: volumes == nil ? [] : toldRemovals))
         reportDoor()
         reportConditions()
-        guard usage.begins(now: Clock.now) else { return }
+        let isDue = usage.begins(now: Clock.now)
+        // A deployment may be waiting for a task that does not serve.
+        readFindings(of: agent.tasks.filter { $0.phase == .running && (isDue || !$0.status.isServing) }.map(\.task.id))
+        guard isDue else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
         // Sample in the background, so that no heartbeat waits for the kernel; a later one reports the result.
         run { [runtime] in
             let readings = tasks.isEmpty ? [:] : await runtime.usage(of: tasks)
             await self.measured(readings)
+        }
+    }
+
+    private func readFindings(of tasks: [TaskID]) {
+        if tasks.isEmpty { return }
+        run { [runtime] in
+            for id in tasks {
+                let found = runtime.findings(of: id)
+                if !found.isEmpty { await self.act { agent, _, _ in agent.onFindings(id, found) } }
+            }
         }
     }
 
@@ -445,14 +458,12 @@ public actor Worker {
             run { [runtime] in
                 // No result means that the container has exited, which is reported separately.
                 guard let result = await runtime.probe(id, check, timeout: timeout) else { return }
-                await self.probed(id, result)
+                await self.probed(id, check, result.log, exitCode: result.exitCode)
             }
         case .ask(let id, let readiness):
-            run { [runtime] in
-                let answer = await runtime.fault(of: id, readiness)
-                await self.act {
-                    $0.onReadinessAnswer(id, answer.reason, httpStatus: answer.httpStatus, now: $1, wallClock: $2)
-                }
+            run { [runtime, plan = agent.probePlan(of: id)] in
+                let answer = await runtime.answer(of: id, to: readiness, plan)
+                await self.act { $0.onProbed(id, answer, now: $1, wallClock: $2) }
             }
         case .scanPorts(let id, let delay):
             run { [weak self] in
@@ -604,9 +615,17 @@ public actor Worker {
         if case .success = result { watch(id) }
     }
 
-    private func probed(_ id: TaskID, _ probe: Docker.Health.Probe) {
+    private func probed(_ id: TaskID, _ check: Healthcheck, _ probe: Docker.Health.Probe, exitCode: Int32?) async {
+        var next = agent.healthMonitor(of: id)
+        next?.onResult(exitCode: probe.completedExitCode, now: Clock.now)
+        let isLacking =
+            next?.state == .unhealthy ? await runtime.lacksProgram(id, of: check, exitCode: exitCode) : false
         let before = agent.healthMonitor(of: id)?.state
-        act { $0.onHealthResult(id, exitCode: probe.completedExitCode, output: probe.Output, now: $1, wallClock: $2) }
+        act {
+            $0.onHealthResult(
+                id, exitCode: probe.completedExitCode, output: probe.Output, lacksProgram: isLacking, now: $1,
+                wallClock: $2)
+        }
         guard let monitor = agent.healthMonitor(of: id) else { return }
         runtime.note(probe, of: id, monitor, hasChanged: monitor.state != before)
     }
@@ -638,7 +657,8 @@ public actor Worker {
 
     private func exited(_ id: TaskID, _ exit: ContainerExit) {
         waits[id] = nil
-        act { $0.onExited(id, exit, now: $1, wallClock: $2) }
+        let found: TaskFindings = exit.code == 0 ? [] : runtime.findings(of: id)
+        act { $0.onFindings(id, found) + $0.onExited(id, exit, now: $1, wallClock: $2) }
     }
 
     /// Called after each event: sets the timer, and resumes `end()` once no task runs.

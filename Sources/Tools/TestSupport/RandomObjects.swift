@@ -129,6 +129,9 @@ public struct RandomObjects: Sendable {
         routes.unguardedPorts = list {
             UnguardedPorts($0.pick(), first: $0.number(), last: $0.number(), tool: $0.pick())
         }
+        routes.takenPorts = list {
+            TakenPort($0.pick(), number: $0.number(), address: $0.maybe { $0.subnet().address }, owner: $0.text())
+        }
         return routes
     }
 
@@ -156,6 +159,7 @@ public struct RandomObjects: Sendable {
             RouteFault(
                 service: $0.text(), route: $0.number(), since: $0.timestamp(), isSilent: $0.flag(), isCut: $0.flag())
         }
+        description.frontDoor.refusingRoutes = description.frontDoor.failingRoutes.reversed()
         description.conditions = list {
             NodeCondition(
                 kind: NodeCondition.Kind(name: $0.text()), since: $0.timestamp(), measured: $0.text(),
@@ -219,9 +223,11 @@ public struct RandomObjects: Sendable {
     }
 
     private mutating func versionPorts() -> VersionPorts {
-        VersionPorts(
+        var ports = VersionPorts(
             taskVersion: number(), ports: list { $0.number() }, hasEntryPort: flag(),
             unusedEntryPorts: list { $0.number() })
+        (ports.admittingAddress, ports.isRolledBack) = (text(), flag())
+        return ports
     }
 
     public mutating func serviceSpec() -> ServiceSpec {
@@ -267,6 +273,7 @@ public struct RandomObjects: Sendable {
                 if container.isReady != nil { container.runningSince = $0.maybe { $0.timestamp() } }
                 container.exposedPort = $0.number()
                 container.listeningPorts = $0.list { $0.number() }
+                container.findings.rawValue = $0.number()
                 return container
             }, isServing: Bool.random(using: &random))
     }

@@ -85,8 +85,11 @@ extension EngineAPI {
         if let index = nodes.firstIndex(where: { $0.id == own }) {
             var routes = NodeRoutes()
             routes.unguardedPorts = await networks.unguardedPorts()
+            routes.takenPorts = await networks.takenPorts(among: spec.ports)
             nodes[index].description?.routes = routes
         }
+        let conflicts = PortConflict.all(of: spec, spec.ports, on: nodes, in: tables)
         return Advice.warnings(aboutPortsOf: spec, on: nodes, in: tables)
+            + conflicts.compactMap { $0.warning(in: tables, namesOwners: caller.isAdministrator) }
     }
 }

@@ -24,4 +24,6 @@ public protocol NetworkPort: Sendable {
     func disconnect(_ container: String, from id: String, force: Bool) async throws
     /// The gaps in this node's firewall at this moment.
     func unguardedPorts() async -> [UnguardedPorts]
+    /// The ports that other programs of this node keep from services, and would keep if these were published.
+    func takenPorts(among ports: [PortConfig]) async -> [TakenPort]
 }

@@ -17,6 +17,11 @@ package struct Advice: Hashable, Sendable {
         case crashedTask = "crashed-task"
         case leftFolder = "left-folder"
         case openPort = "open-port"
+        case memoryKill = "memory-kill"
+        case redirectLoop = "redirect-loop"
+        case refusedFork = "refused-fork"
+        case refusedHost = "refused-host"
+        case takenPort = "taken-port"
         case renamedNode = "renamed-node"
         case repeatedWork = "repeated-work"
         case sharedAccount = "shared-account"
@@ -44,6 +49,7 @@ package struct Advice: Hashable, Sendable {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
+            findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),
         ]

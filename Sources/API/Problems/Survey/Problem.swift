@@ -9,7 +9,7 @@ package struct Problem: Hashable, Sendable {
         case nodeDown, nodeCopied, promotionWaiting, natNeedsUpgrade, nodeCertificateExpiring
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting, drainDelayed
         case deploymentFailed, sourceUnreachable
-        case hostUnserved, routeFailing
+        case hostUnserved, routeFailing, portTaken
         case subnetOverlap
         case receiverFailing
         case certificateExpiring, certificateFailing
@@ -40,6 +40,7 @@ package struct Problem: Hashable, Sendable {
             case .sourceUnreachable: "source-unreachable"
             case .hostUnserved: "host-unserved"
             case .routeFailing: "route-failing"
+            case .portTaken: "port-taken"
             case .subnetOverlap: "subnet-overlap"
             case .receiverFailing: "receiver-failing"
             case .certificateExpiring: "certificate-expiring"

@@ -172,7 +172,7 @@ extension ProblemSurvey {
             .crashLoop, .failure, of: service, "Tasks of \(service.spec.name) keep ending soon after they start",
             since: since)
         quote(loops.compactMap(\.first), in: &problem)
-        problem.remedies = [service.logRemedy]
+        problem.remedies = [service.checkRemedy(for: loops.compactMap(\.first)) ?? service.logRemedy]
         return problem
     }
 
@@ -184,6 +184,7 @@ extension ProblemSurvey {
             "Service \(service.spec.name) has \(counts.RunningTasks) of \(counts.DesiredTasks) replicas", since: since)
         quote(gaps.map(\.task), in: &problem)
         problem.remedies = [problem.task == nil ? service.tasksRemedy : service.logRemedy]
+        if let remedy = service.checkRemedy(for: gaps.map(\.task)) { problem.remedies = [remedy] }
         if let waiting = gaps.first(where: { $0.task.status.cause == .folderUnavailable })?.task {
             for node in nodes where node.hostname == waiting.status.causeSubject && node.spec.availability != .active {
                 problem.remedies.append(
@@ -303,6 +304,12 @@ extension ProblemSurvey {
             problem.details.append(.init(text: "\(places): \(first.text)", outline: "\(places): \(outline)"))
         }
         if !rest.isEmpty { problem.details.append(.open("\(rest.count) more with other errors")) }
+        if tasks.contains(where: { $0.status.statedCause == .missingCheck }) {
+            problem.details.append(
+                .open("the image cannot run the program of its health check: add it, or correct the check"))
+        }
+        let limited = tasks.first { $0.status.cause != .outOfMemory && !$0.status.findings.isDisjoint(with: .limits) }
+        for text in limited?.texts(of: .limits) ?? [] { problem.details.append(.open(text)) }
     }
 
     /// The error for viewers and receivers. Hiding a program's name hides the reason after it too, so the cause is added.
@@ -339,6 +346,10 @@ extension Service {
         Docker.Remedy(
             purpose, "swarmctl", "service", "update", "--detach", "--label-add",
             "\(JobSchedule.Label.timeout.rawValue)=TIME", spec.name)
+    }
+    fileprivate func checkRemedy(for tasks: [ClusterTask]) -> Docker.Remedy? {
+        guard tasks.contains(where: { $0.status.statedCause == .missingCheck }) else { return nil }
+        return Docker.Remedy("Run it without the check", "swarmctl", "service", "update", "--no-healthcheck", spec.name)
     }
     var tasksRemedy: Docker.Remedy {
         Docker.Remedy("See its tasks", "swarmctl", "service", "ps", "--no-trunc", spec.name)

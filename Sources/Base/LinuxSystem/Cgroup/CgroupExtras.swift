@@ -22,6 +22,12 @@ extension Cgroup {
         if case .unified(let root) = layout { return CgroupText(root + "/" + path, "memory.events")["oom_kill"] ?? 0 }
         return legacyFolder("memory").flatMap { CgroupText($0, "memory.oom_control")["oom_kill"] } ?? 0
     }
+
+    /// The number of processes and threads that a limit on processes has refused.
+    public var refusedForks: UInt64 {
+        if case .unified(let root) = layout { return CgroupText(root + "/" + path, "pids.events")["max"] ?? 0 }
+        return legacyFolder("pids").flatMap { CgroupText($0, "pids.events")["max"] } ?? 0
+    }
 }
 
 /// Pressure stall information (https://docs.kernel.org/accounting/psi.html).

@@ -66,6 +66,9 @@ extension EngineClient {
         let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
         let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
         let heading: [String] = log.isEmpty ? [] : ["The last lines of \(task.place):"]
+        // A measured cause replaces the usual remedy for a crash or a failed check.
+        let isExplained = task.Status.cause == .outOfMemory || task.Status.knownCause == .missingCheck
+        if !isExplained, !task.findings(among: .limits).isEmpty { return heading + log + task.findings(among: .limits) }
         return heading + log + (task.remedy.map { [$0] } ?? [])
     }
 
@@ -87,6 +90,13 @@ extension EngineClient {
 }
 
 extension Docker.Task {
+    /// The faults that its node has measured, each with its remedy.
+    func findings(among kinds: TaskFindings) -> [String] {
+        let limits = Spec.Resources?.Limits
+        return TaskFindings(names: Status.ContainerStatus?.Findings ?? []).intersection(kinds)
+            .texts(memoryBytes: limits?.MemoryBytes ?? 0, pids: limits?.Pids ?? 0).map { "\(place): \($0)." }
+    }
+
     /// Nil for a job's task, and where the node's error has the remedy, as for ports.
     fileprivate var remedy: String? {
         if JobIteration != nil { return nil }
@@ -100,6 +110,9 @@ extension Docker.Task {
             guard mounts.contains(where: { $0.mountType == "bind" && $0.ReadOnly != true }) else { return text }
             return text
                 + " If it cannot use a bound path, check that on its node: a missing one becomes a folder of root."
+        case .unhealthy? where Status.knownCause == .missingCheck:
+            return "The image cannot run the program of its health check. Add that program, correct the healthcheck, "
+                + "or set `disable: true` in it. HTTP and TCP probes of x-readiness need no program."
         case .unhealthy?: return "If the program only needs longer to start, raise start_period in its healthcheck."
         case .portClosed? where Status.causeSubject == TaskCause.nowhere:
             return "A slow program needs a longer --timeout or start_period, and a repair by hand the order stop-first."

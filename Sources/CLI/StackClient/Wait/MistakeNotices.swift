@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import Deploying
 package import DockerSchema
 import Primitives
@@ -9,6 +9,7 @@ package import SwarmClient
 package struct MistakeNotices {
     private var watch = MistakeWatch()
     private let start = ContinuousClock.now
+    private var namedFindings: Set<String> = []
 
     package init() {}
 
@@ -25,6 +26,17 @@ package struct MistakeNotices {
         }
     }
 
+    /// The findings about the living tasks of the newest specs, each once, and for one task of a service.
+    package mutating func findings(
+        _ kinds: TaskFindings = [.limits, .refusals], of facts: [TaskFacts], among tasks: [Docker.Task]
+    ) -> [String] {
+        let living = Set(facts.filter { $0.isCurrent && !$0.state.isTerminal }.map(\.id))
+        var services: Set<String?> = []
+        return tasks.filter { $0.Status.ContainerStatus?.Findings != nil && living.contains($0.ID) }.sortedByPlace
+            .filter { services.insert($0.ServiceID).inserted }.flatMap { $0.findings(among: kinds) }
+            .filter { namedFindings.insert($0).inserted }
+    }
+
     /// - Parameter services: those that have not converged.
     package mutating func show(
         _ services: [ServiceFacts], tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient
@@ -34,8 +46,10 @@ package struct MistakeNotices {
             guard let task = tasks.first(where: { $0.ID == notice.task }) else { continue }
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
             let lines = await engine.lastWords(of: task)
+            namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }
+        text += findings(.limits, of: services.flatMap(\.tasks), among: tasks)
         for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {
             // A rollback of the whole stack would also take back a database that the deployment has upgraded.
             let remedy =

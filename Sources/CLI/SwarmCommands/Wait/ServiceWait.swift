@@ -110,6 +110,9 @@ struct ServiceWait {
                     printer.end()
                     if let warning = progress.warning { Console.warning("\(name): \(warning)") }
                     if let warning = progress.state.portWarning { Console.warning(warning) }
+                    for text in mistakes.findings(of: progress.state.running, among: poll.tasks) {
+                        Console.warning(text)
+                    }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }

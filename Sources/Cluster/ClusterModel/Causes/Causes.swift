@@ -74,9 +74,14 @@ public enum ListenerFault: String, Sendable {
     case badAnswer = "bad-answer"
     /// It answers that request with 502, 503 or 504, as a program or its proxy may during a migration.
     case unavailable
+    /// It keeps giving one of ``TaskFindings/refusals`` to that request, which its predecessor passes.
+    case refusal
 }
 
 extension Cause {
+    /// A task is unhealthy because its image cannot run the program of the health check.
+    public static let missingCheck = Cause(TaskCause.unhealthy, subject: StartCause.programMissing.rawValue)
+
     public var awaitsListener: Bool {
         name == TaskCause.awaitingListener.rawValue || name == TaskCause.portClosed.rawValue
     }

@@ -132,6 +132,8 @@ public struct DoorStatus: Hashable, Sendable {
     public var fault: String
     /// At most ``RouteFault/limit``.
     public var failingRoutes: [RouteFault] = []
+    /// The routes whose requests nearly all get one of ``FirstAnswer/refusingStatuses``, with the same limit.
+    public var refusingRoutes: [RouteFault] = []
 
     public init(isServing: Bool, fault: String = "") {
         self.isServing = isServing
@@ -150,5 +152,7 @@ extension DoorStatus: StructMessage {
         try coder.field(2, "fault", &fault)
         try coder.list(3, "failing_routes", &failingRoutes)
         coder.uses(.routeFault, if: !failingRoutes.isEmpty)
+        try coder.list(4, "refusing_routes", &refusingRoutes)
+        coder.uses(.finding, if: !refusingRoutes.isEmpty)
     }
 }

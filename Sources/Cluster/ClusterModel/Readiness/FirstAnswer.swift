@@ -5,6 +5,9 @@ import Primitives
 /// It is a label of the container, so it reaches the nodes with the task, and those before 0.7.0 ignore it.
 public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public static let label = "swarm.first-answer"
+    /// The statuses with which applications refuse a host name. A login has others.
+    public static let refusingStatuses: [UInt16] = [400, 421]
+    public static let hostRemedy = "Allow the route's host name in the application, as with Django's ALLOWED_HOSTS"
 
     public let host: String
     /// A route's port, or ``HTTPRoute/exposedPort``.
@@ -31,5 +34,15 @@ public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
         (host, port, path) = (String(name), number, String(text[slash...]))
     }
 
+    /// The request as a visitor writes it: `shop.example.com/api/`.
+    public var address: String { host + path }
+
     public var description: String { host + (port == HTTPRoute.exposedPort ? "" : ":\(port)") + path }
+}
+
+extension ContainerSpec {
+    /// Nil if a readiness probe takes its place.
+    public var firstAnswer: FirstAnswer? {
+        readiness == nil ? labels[FirstAnswer.label].flatMap { FirstAnswer($0) } : nil
+    }
 }

@@ -10,6 +10,10 @@ public struct VersionPorts: Hashable, Sendable {
     public var hasEntryPort: Bool
     /// The other ports that it routed or published, sorted.
     public var unusedEntryPorts: [UInt16]
+    /// The ``FirstAnswer/address`` at which that version admitted visitors; empty if none is known.
+    public var admittingAddress = ""
+    /// Whether the task that has these ports for its predecessor's belongs to a rollback, and so may refuse that address.
+    public var isRolledBack = false
 
     public init(taskVersion: UInt64, ports: [UInt16], hasEntryPort: Bool, unusedEntryPorts: [UInt16] = []) {
         self.taskVersion = taskVersion
@@ -28,6 +32,9 @@ extension VersionPorts: StructMessage {
         try coder.field(3, "has_entry_port", &hasEntryPort)
         try coder.list(4, "unused_entry_ports", &unusedEntryPorts)
         coder.uses(.listeningPort, if: true)
+        try coder.field(5, "admitting_address", &admittingAddress)
+        try coder.field(6, "is_rolled_back", &isRolledBack)
+        coder.uses(.finding, if: !admittingAddress.isEmpty || isRolledBack)
     }
 }
 

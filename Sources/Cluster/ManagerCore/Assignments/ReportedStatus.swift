@@ -63,12 +63,14 @@ extension [Change] {
         let older = map { change -> Change in
             if case .observeTask(let id, var status) = change {
                 status.quotedBytes = 0
+                status.container?.findings = []
                 return .observeTask(id, status)
             }
             guard case .observeNode(let id, let status, var description?) = change else { return change }
             description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
             description.conditions = []
             description.routes = nil
+            description.frontDoor.refusingRoutes = []
             description.backups = nil
             description.otherAddresses = []
             description.formerHostnames = []

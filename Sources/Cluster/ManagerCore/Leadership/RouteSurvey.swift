@@ -102,12 +102,13 @@ struct RouteSurvey {
 
 extension NodeRoutes {
     /// The parts of a report that are newer than the report itself.
-    fileprivate static let laterFeatures: [StoredFeature] = [.unguardedPort, .shortfall]
+    fileprivate static let laterFeatures: [StoredFeature] = [.unguardedPort, .shortfall, .finding]
 
     fileprivate func without(_ features: [StoredFeature]) -> NodeRoutes {
         var result = self
         if features.contains(.unguardedPort) { result.unguardedPorts = [] }
         if features.contains(.shortfall) { result.shortfalls = [] }
+        if features.contains(.finding) { result.takenPorts = [] }
         return result
     }
 }

@@ -78,17 +78,28 @@ struct WithheldFacts {
                 tables.service(named: $0.service) != nil
             }
         }
+        if !status.refusingRoutes.isEmpty, StoredFeature.refusal(of: [.finding], in: tables) == nil {
+            stored.refusingRoutes = status.refusingRoutes.prefix(RouteFault.limit).filter {
+                tables.service(named: $0.service) != nil
+            }
+        }
         return stored
     }
 
     mutating func readable(
         _ reports: [(task: TaskID, status: TaskStatus)], in session: SessionID, _ tables: ClusterTables
     ) -> [(task: TaskID, status: TaskStatus)] {
+        var reports = reports
+        // Findings are stored with a task's first report after all nodes can read them.
+        if reports.contains(where: { !$0.status.findings.isEmpty }),
+            StoredFeature.refusal(of: [.finding], in: tables) != nil
+        {
+            for index in reports.indices { reports[index].status.container?.findings = [] }
+        }
         guard reports.contains(where: { $0.status.container?.listeningPorts.isEmpty == false }),
             StoredFeature.refusal(of: [.listeningPort], in: tables) != nil
         else { return reports }
         portSessions.insert(session)
-        var reports = reports
         for index in reports.indices { reports[index].status.container?.listeningPorts = [] }
         return reports
     }

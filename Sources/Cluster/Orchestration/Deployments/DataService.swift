@@ -126,7 +126,7 @@ extension ClusterTask {
     }
 
     fileprivate var answersWrongly: Bool {
-        status.statedCause?.listenerFault == .badAnswer || status.cause == .wrongAnswer
+        [.badAnswer, .refusal].contains(status.statedCause?.listenerFault) || status.cause == .wrongAnswer
     }
 
     /// The node's time, within the bounds that the leader's clock gives.

@@ -43,14 +43,28 @@ extension UpdatePass {
         // Tasks have stored ports, so every node reads `StoredFeature.listeningPort`.
         let common = first.listeningPorts.filter { port in serving.allSatisfy { $0.listeningPorts.contains(port) } }
         let entry = first.entryPorts(in: first.status.container)
-        return VersionPorts(
+        var found = VersionPorts(
             taskVersion: version, ports: common,
             hasEntryPort: !entry.isDisjoint(with: common), unusedEntryPorts: entry.subtracting(common).sorted())
+        if serving.allSatisfy({ $0.status.findings.isDisjoint(with: .refusals) }),
+            let asked = serving.first(where: { $0.status.findings.contains(.admitsVisitors) })
+        {
+            found.admittingAddress = asked.spec.container.firstAnswer?.address ?? ""
+        }
+        return found
     }
 }
 
 extension Service {
     var isProven: Bool { provenPorts?.taskVersion == taskVersion }
+
+    /// The `predecessorPorts` of a new task.
+    var portsForSuccessor: VersionPorts? {
+        var ports = provenPorts
+        // An address is stored only if every node reads the mark too.
+        if ports?.admittingAddress.isEmpty == false { ports?.isRolledBack = isRollingBack }
+        return ports
+    }
 
     /// Notes that a forced update or a rollback only gives the proven version a new number, so that its tasks need no
     /// ``FirstAnswer`` while no other one serves.

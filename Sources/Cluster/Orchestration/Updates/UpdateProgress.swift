@@ -172,7 +172,7 @@ struct UpdateProgress {
             } else if let since = memory.seenUnready[task.id] {
                 // An unready task keeps running, so without a deadline the update would wait forever.
                 let deadline =
-                    max(since, startedAt) + (service.isLostToLoopback(task) ? .zero : service.spec.startTimeout)
+                    max(since, startedAt) + (service.failsAtOnce(task) ? .zero : service.spec.startTimeout)
                 let why =
                     task.status.error.isEmpty
                     ? "the start period ended while \(task.status.message)" : task.status.error
@@ -249,8 +249,8 @@ extension ClusterTask {
 extension Service {
     /// Whether the task fails without the rest of its start period. Images of databases listen on loopback while they set up
     /// their data, so a published port counts only after a change of the command, and a stated start period always holds.
-    fileprivate func isLostToLoopback(_ task: ClusterTask) -> Bool {
-        guard task.status.lacksPort, task.status.statedCause?.listenerFault == .loopback,
+    fileprivate func failsAtOnce(_ task: ClusterTask) -> Bool {
+        guard task.status.lacksPort, [.loopback, .refusal].contains(task.status.statedCause?.listenerFault),
             spec.labels[Readiness.Label.startPeriod.rawValue] == nil, !isRollingBack,
             let old = previousSpec?.task.container
         else { return false }

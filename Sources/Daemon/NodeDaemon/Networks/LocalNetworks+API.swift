@@ -8,6 +8,7 @@ import WorkerNode
 
 extension LocalNetworks: NetworkPort {
     func unguardedPorts() async -> [UnguardedPorts] { await machine.unguardedPorts(isUrgent: true) }
+    func takenPorts(among ports: [PortConfig]) async -> [TakenPort] { await machine.takenPorts(among: ports) }
 
     func networks() -> [Docker.Network] {
         let others = (tasks.current?.knownNetworks ?? []).filter { table.networks[$0.id.description] == nil }

@@ -28,6 +28,7 @@ extension LocalNetworks {
     private func routeReport(of routes: [IPv4Network]) async -> NodeRoutes {
         var report = table.report(of: routes)
         report.unguardedPorts = await machine.unguardedPorts()
+        report.takenPorts = await machine.takenPorts()
         return report
     }
 

@@ -7,18 +7,23 @@ struct FirstAnswerMonitor: Sendable {
     private var monitor: ReadinessMonitor
     private var askedAt: Instant
     private var hasTimedOut = false
+    private let address: String
+    /// The present refusal of a request that the predecessor passes.
+    private var refusal: (kind: TaskFindings, since: Instant)?
+    private(set) var predecessorAdmits: Bool?
+    /// Empty until the task has answered.
+    private(set) var findings: TaskFindings = []
 
     /// - Returns: nil if the task has a readiness probe, no such label, or no route to the label's port.
     init?(_ record: TaskRecord, now: Instant) {
-        let container = record.task.spec.container
-        guard container.readiness == nil, let text = container.labels[FirstAnswer.label],
-            let request = FirstAnswer(text), let port = record.task.httpPorts(in: record.status.container)[request.port]
+        guard let request = record.task.spec.container.firstAnswer,
+            let port = record.task.httpPorts(in: record.status.container)[request.port]
         else { return nil }
         // Without these headers, frameworks refuse or redirect the request before they run the application's code.
         let headers = ["Host": request.host, "X-Forwarded-Proto": "https"]
         let http = Readiness.HTTP(port: port, path: request.path, headers: headers, statuses: [100...499])
         let probe = Readiness(.http(http), timeout: AgentLimits.firstAnswerTimeout)
-        (self.port, askedAt) = (port, now)
+        (self.port, address, askedAt) = (port, request.address, now)
         monitor = ReadinessMonitor(probe, isReady: false, now: now)
     }
 
@@ -27,15 +32,35 @@ struct FirstAnswerMonitor: Sendable {
     var fault: String? { hasTimedOut || monitor.fault.isEmpty ? nil : monitor.fault }
     var kindOfFault: ListenerFault { monitor.isUnavailable == true ? .unavailable : .badAnswer }
 
+    /// The task's error while it turns visitors away, and whether that has lasted long enough to fail its update.
+    func refusal(at now: Instant) -> (error: String, isLasting: Bool)? {
+        guard let (kind, since) = refusal else { return nil }
+        return (
+            "the previous version served \(address), but now \(kind.texts().joined()). If that answer is intended, set x-readiness",
+            now - since >= AgentLimits.refusalTimeout
+        )
+    }
+
     mutating func dueProbe(now: Instant) -> Readiness? {
         guard !isAnswered, monitor.onTick(now: now) else { return nil }
         askedAt = now
         return monitor.readiness
     }
 
-    mutating func onAnswer(_ answer: String?, httpStatus: UInt16?, now: Instant) {
+    mutating func onAnswer(_ answer: ProbeAnswer, of task: ClusterTask, now: Instant) {
+        var fault = answer.fault
+        predecessorAdmits = predecessorAdmits ?? answer.predecessorAdmits
+        if let kind = answer.refusal, let former = task.comparedVersion,
+            predecessorAdmits ?? (former.admittingAddress == address)
+        {
+            refusal = (kind, refusal?.since ?? now)
+            fault = "it turns visitors away"
+        } else {
+            refusal = nil
+            if fault == nil { findings = answer.refusal ?? .admitsVisitors }
+        }
         hasTimedOut = now - askedAt >= AgentLimits.firstAnswerTimeout
         // A slow attempt would lengthen the pause, although it has cost the program nothing.
-        monitor.onAnswer(answer, httpStatus: httpStatus, now: hasTimedOut ? askedAt : now)
+        monitor.onAnswer(fault, httpStatus: answer.httpStatus, now: hasTimedOut ? askedAt : now)
     }
 }

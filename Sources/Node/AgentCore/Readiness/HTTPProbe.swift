@@ -22,6 +22,36 @@ extension Readiness.HTTP {
         return statuses.contains { $0.contains(status.code) } ? nil : "\(place): \(status.text)"
     }
 
+    /// Whether the start of a response is enough for ``refusal(in:)``.
+    public static func isEnough(_ answer: [UInt8]) -> Bool {
+        status(in: answer).map { $0.code / 100 } != 3 || fields(in: answer) != nil
+    }
+
+    /// How the response turns away a visitor who came by HTTPS; nil if it does not.
+    public func refusal(in answer: [UInt8]) -> TaskFindings? {
+        guard let code = Self.status(in: answer)?.code else { return nil }
+        if FirstAnswer.refusingStatuses.contains(code) { return .refusedHost }
+        // With a cookie, the next request is another one.
+        guard code / 100 == 3, let fields = Self.fields(in: answer), fields["set-cookie"] == nil,
+            let location = fields["location"], let host = headers["Host"]
+        else { return nil }
+        let origins = ["https://\(host)", "https://\(host):443", "//\(host)", ""]
+        return origins.contains { location == $0 + path || location == $0 && path == "/" } ? .redirectLoop : nil
+    }
+
+    /// The first word of each header, by its name in lower case; nil if the head is incomplete.
+    private static func fields(in answer: [UInt8]) -> [String: String]? {
+        var fields: [String: String] = [:]
+        for bytes in answer.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast() {
+            let line = String(decoding: bytes, as: UTF8.self)
+            if line.allSatisfy(\.isWhitespace) { return fields }
+            let name = line.prefix { $0 != ":" }
+            let words = line.dropFirst(name.count + 1).split(whereSeparator: \.isWhitespace)
+            fields[name.lowercased()] = words.first.map { String($0) }
+        }
+        return nil
+    }
+
     /// The status of a response; nil if it is not HTTP.
     public static func status(in answer: [UInt8]) -> (code: UInt16, text: Substring)? {
         let line = answer.prefix { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }

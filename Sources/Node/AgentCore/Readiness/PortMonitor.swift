@@ -95,6 +95,7 @@ struct PortMonitor: Sendable {
     ///   - record: the task with its last reported status.
     mutating func judged(_ status: TaskStatus, of record: TaskRecord, otherServes: Bool, now: Instant) -> TaskStatus {
         var status = status
+        status.container?.findings.formUnion(firstAnswer?.findings ?? [])
         if !hasPassed {
             let isChecked = status.container.map { $0.health != .none || $0.isReady != nil } ?? false
             let rule = ServingRule(
@@ -163,6 +164,11 @@ struct PortMonitor: Sendable {
         if verdict.awaited.isSubset(of: open) {
             let fault = isOverdue ? firstAnswer?.fault : nil
             status.message = "waiting until it answers at port \(list)"
+            if let refusal = firstAnswer?.refusal(at: now) {
+                status.statedCause = Cause(cause, subject: refusal.isLasting ? ListenerFault.refusal.rawValue : "")
+                if isOverdue { status.error = refusal.error }
+                return
+            }
             status.statedCause = Cause(cause, subject: fault == nil ? "" : firstAnswer?.kindOfFault.rawValue ?? "")
             if isOverdue { status.setError("not ready", quoting: ": \(fault ?? "port \(list) has not answered yet")") }
             return

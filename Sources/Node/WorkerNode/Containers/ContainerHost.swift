@@ -320,7 +320,8 @@ extension ContainerHost {
     /// - Returns: nil if the container exited meanwhile, which says nothing about its health. The exit code is -1 if
     ///   the check could not run or timed out.
     public func probe(
-        _ container: Container, _ test: [String], shell: [String]? = nil, timeout: Duration
+        _ container: Container, _ test: [String], shell: [String]? = nil, timeout: Duration,
+        onLaunchFailure: (Int32) -> Void = { _ in }
     ) async -> Docker.Health.Probe? {
         let start = Clock.wallTime
         var (code, output): (Int32, String) = (-1, "")
@@ -333,7 +334,10 @@ extension ContainerHost {
             } else {
                 code = result.exitCode
             }
-        } catch { output = "\(error)" }
+        } catch {
+            output = "\(error)"
+            if let failure = error as? LaunchFailure { onLaunchFailure(failure.exitCode) }
+        }
         // When a container exits, its running check is killed shortly before the exit is reported.
         if code == 128 + Signal.kill || !container.process.isAlive {
             // Confirm the exit, because returning nil ends the health checks. `isAlive` is also false if swarmd cannot

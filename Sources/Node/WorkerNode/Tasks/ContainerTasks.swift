@@ -314,9 +314,14 @@ public final class ContainerTasks: Sendable {
     }
 
     /// Runs a health check; nil if the container has exited.
-    func probe(_ task: TaskID, _ check: Healthcheck, timeout: Duration) async -> Docker.Health.Probe? {
+    /// The exit code is also set for a program that did not start, where Docker's log has -1.
+    func probe(_ task: TaskID, _ check: Healthcheck, timeout: Duration) async -> (
+        log: Docker.Health.Probe, exitCode: Int32?
+    )? {
         guard let container = container(of: task) else { return nil }
-        return await host.probe(container, check.test, timeout: timeout)
+        var code: Int32?
+        let probe = await host.probe(container, check.test, timeout: timeout) { code = $0 }
+        return probe.map { ($0, code ?? $0.completedExitCode) }
     }
 
     func note(_ probe: Docker.Health.Probe, of task: TaskID, _ monitor: HealthMonitor, hasChanged: Bool) {
@@ -625,29 +630,8 @@ extension TaskRecord {
     var isRunningStartHooks: Bool { phase == .starting && !task.spec.container.startHooks.isEmpty }
 }
 
-/// Readiness probes. Only command probes run a program in the container.
 extension ContainerTasks {
-    /// Runs a readiness probe. The reason is nil if the task is ready.
-    func fault(of task: TaskID, _ readiness: Readiness) async -> (reason: String?, httpStatus: UInt16?) {
-        guard let container = container(of: task) else { return ("there is no container of it here", nil) }
-        do {
-            try await container.awaitUnpaused()
-            switch readiness.probe {
-            case .command(let test):
-                let result = try await container.check(Healthcheck.arguments(of: test), timeout: readiness.timeout)
-                return (result.fault(of: test.dropFirst().joined(separator: " "), within: readiness.timeout), nil)
-            case .tcp(let port):
-                _ = try await container.ask(port: port, at: addresses(of: task), within: readiness.timeout)
-                return (nil, nil)
-            case .http(let http):
-                let answer = try await container.ask(
-                    port: http.port, at: addresses(of: task), http.request, within: readiness.timeout)
-                return (http.fault(in: answer), Readiness.HTTP.status(in: answer)?.code)
-            }
-        } catch let failure as Failure { return (failure.message, nil) } catch { return ("\(error)", nil) }
-    }
-
-    private func addresses(of task: TaskID) -> [IPv4Address] {
+    func addresses(of task: TaskID) -> [IPv4Address] {
         records[records[task]?.task.ownerTask ?? task]?.task.networks.map(\.address) ?? []
     }
 
@@ -700,7 +684,7 @@ extension ContainerTasks {
 
     /// The front door and published ports lead to a task's address in the ingress network, if it has one, and from
     /// there to its first address, which is that of its host name.
-    private func clientAddresses(of task: TaskID) -> [IPv4Address] {
+    func clientAddresses(of task: TaskID) -> [IPv4Address] {
         let all = addresses(of: task)
         guard let entrance = ingress(of: task)?.address else { return all }
         return [entrance] + Array(all.prefix(1))

@@ -135,6 +135,8 @@ extension TaskRecord {
         writer.write(UInt8(isForgotten ? 1 : 0))
         writer.writePrefixed(bytes: ClusterObject.task(task).encoded())
         writer.writePrefixed(bytes: ClusterObject.task(observed).encoded())
+        // Versions before 0.8.0 neither write nor read this end.
+        if let probeHost { writer.writePrefixed(bytes: Array(probeHost.utf8)) }
         return writer.bytes
     }
 
@@ -152,6 +154,7 @@ extension TaskRecord {
         self.init(task: task, phase: phase, status: observed.status, isForgotten: isForgotten)
         healthcheck = observed.spec.container.healthcheck
         logDriver = observed.spec.logDriver
+        probeHost = (try? reader.readPrefixedBytes(maximum: encoded.count)).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 

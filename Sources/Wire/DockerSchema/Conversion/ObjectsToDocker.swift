@@ -139,7 +139,7 @@ extension Docker.TaskStatus {
             Docker.ContainerStatus(
                 ContainerID: container.containerID, PID: container.pid, ExitCode: container.exitCode ?? 0,
                 Health: container.health == .none ? nil : container.health.dockerName, Ready: container.isReady,
-                ListeningPorts: task.measuredPorts)
+                ListeningPorts: task.measuredPorts, Findings: container.findings.names.nonEmpty)
         }
         let hostPorts = task.ports.filter { $0.mode == .host }
         PortStatus = Docker.PortStatus(Ports: hostPorts.map(Docker.PortConfig.init).nonEmpty)

@@ -45,6 +45,8 @@ extension Docker {
         public var Ready: Bool?
         /// Not in Docker's API: the TCP ports at which clients reach the program, if its node measures them.
         public var ListeningPorts: [UInt16]?
+        /// Not in Docker's API: the faults that its node has measured, such as `memory-kill`.
+        public var Findings: [String]?
     }
 
     public struct PortStatus: Codable, Hashable, Sendable {

@@ -19,6 +19,7 @@ public actor FakeNetworks: NetworkPort {
     }
 
     public func unguardedPorts() -> [UnguardedPorts] { [] }
+    public func takenPorts(among ports: [PortConfig]) -> [TakenPort] { [] }
 
     public func networks() -> [Docker.Network] { all }
 

@@ -1,0 +1,58 @@
+/// The facts that a node has measured about a task's program. Unlike a ``TaskCause``, they stay for the task's life.
+public struct TaskFindings: OptionSet, Hashable, Sendable {
+    public var rawValue: UInt16
+
+    public init(rawValue: UInt16) { self.rawValue = rawValue }
+
+    /// Its ``FirstAnswer`` was none of the ``refusals``.
+    public static let admitsVisitors = TaskFindings(rawValue: 1)
+    /// Its first answer was one of ``FirstAnswer/refusingStatuses``.
+    public static let refusedHost = TaskFindings(rawValue: 2)
+    /// Its first answer was a redirect to the same address, without a cookie.
+    public static let redirectLoop = TaskFindings(rawValue: 4)
+    public static let memoryKill = TaskFindings(rawValue: 8)
+    public static let refusedFork = TaskFindings(rawValue: 16)
+
+    public static let refusals: TaskFindings = [.refusedHost, .redirectLoop]
+    public static let limits: TaskFindings = [.memoryKill, .refusedFork]
+
+    /// The faults, with their names in the API.
+    private static let faults: [(finding: TaskFindings, name: String)] = [
+        (.refusedHost, "refused-host"), (.redirectLoop, "redirect-loop"), (.memoryKill, "memory-kill"),
+        (.refusedFork, "refused-fork"),
+    ]
+
+    public init(names: [String]) { self.init(Self.faults.filter { names.contains($0.name) }.map { $0.finding }) }
+
+    public var names: [String] { Self.faults.filter { contains($0.finding) }.map { $0.name } }
+
+    /// A text for each fault, with its remedy. The arguments are the task's limits, or 0 without one.
+    public func texts(memoryBytes: Int64 = 0, pids: Int64 = 0) -> [String] {
+        var texts: [String] = []
+        if contains(.refusedHost) { texts.append("it answers visitors with 400 or 421. \(FirstAnswer.hostRemedy)") }
+        if contains(.redirectLoop) {
+            texts.append(
+                "it redirects visitors to the address that they asked for. Let the application trust the header "
+                    + "X-Forwarded-Proto, as with Django's SECURE_PROXY_SSL_HEADER")
+        }
+        if contains(.memoryKill) {
+            let remedy: String =
+                memoryBytes > 0
+                ? "Its limit is \(memoryBytes >> 20) MiB: raise deploy.resources.limits.memory or mem_limit"
+                : "Its node has run out: set deploy.resources.reservations.memory to what it needs"
+            texts.append("processes of it were killed for lack of memory. \(remedy), or run fewer workers")
+        }
+        if contains(.refusedFork) {
+            let remedy: String =
+                pids > 0
+                ? "Its limit is \(pids): raise deploy.resources.limits.pids or pids_limit"
+                : "Raise pids.max of the cgroup above its own"
+            texts.append("the limit on processes has refused it a process or thread. \(remedy), or run fewer workers")
+        }
+        return texts
+    }
+}
+
+extension TaskStatus {
+    public var findings: TaskFindings { container?.findings ?? [] }
+}
