@@ -35,6 +35,8 @@ public struct ComposeLoader: Sendable {
     public var folder: String
     /// The active profiles. If empty, COMPOSE_PROFILES applies.
     public var profiles: [String] = []
+    /// The key of a service whose profiles are active too.
+    public var targetService: String?
     /// The edition of files that state none.
     public var edition: Edition?
     /// The search that found the files, for hints about those that it left out.
@@ -163,7 +165,11 @@ public struct ComposeLoader: Sendable {
         edition?.state(in: &root)
         var diagnostics = reader.diagnostics
         if !stored.isEmpty { diagnostics.mentionedVariables = root.mentionedVariables }
-        let disabled = try Profiles.apply(activeProfiles, to: &root, asked: profiles, &diagnostics)
+        var active = activeProfiles
+        if let targetService {
+            active += try Field(root: root)["services"]?[targetService]?.written("profiles")?.texts() ?? []
+        }
+        let disabled = try Profiles.apply(active, to: &root, asked: profiles, &diagnostics)
         if let hint = try Edition.apply(to: &root, files: search) {
             diagnostics.warn(hint, at: Place(file: first.name), cause: .hint)
         }

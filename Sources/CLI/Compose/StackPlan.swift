@@ -148,6 +148,10 @@ public struct ServicePlan: Hashable, Sendable {
     public var createdBinds: Set<String> = []
     /// Set if `container_name` has added an alias in any of the networks.
     public var containerName: ContainerAlias?
+    /// The `container_name` by which commands find its task, even if that is no alias.
+    public var lookupName: String?
+    /// The keys of the services in its `links`.
+    public var linkedServices: [String] = []
     /// The TCP ports of `expose`.
     public var exposedPorts: Set<UInt16> = []
 }

@@ -78,7 +78,7 @@ enum CommandNames {
         }
         let hint =
             meant.isEmpty
-            ? "`\(place) --help` lists all commands"
+            ? "`\(place) \(type == nil ? "help --all" : "--help")` lists all commands"
             : "did you mean " + meant.prefix(3).map { "`\($0)`" }.joined(separator: " or ") + "?"
         return "unknown command `\(place) \(word)`: \(hint)"
     }

@@ -58,7 +58,7 @@ public struct Swarmctl: AsyncParsableCommand {
         "tag": "tag",
     ]
 
-    private static let connectionOptions = ["-H", "--host", "--context", "--tlscacert", "--tlscert", "--tlskey"]
+    static let connectionOptions = ["-H", "--host", "--context", "--tlscacert", "--tlscert", "--tlskey"]
 
     /// Normalizes the arguments. As with `docker`, connection options may come first; they are moved after the command,
     /// which parses them.
@@ -147,6 +147,10 @@ public struct Swarmctl: AsyncParsableCommand {
         }
         do {
             let arguments = try placed(given)
+            if let text = Overview.text(for: arguments) {
+                Console.line(text)
+                leave(0)
+            }
             type = command(in: arguments[...]).1
             if connectsEarly(arguments) { EngineClient.connectInBackground() }
             var command = try parsedAlone(arguments) ?? parseAsRoot(arguments)

@@ -21,6 +21,8 @@ struct DeploymentScope {
     var undoesOnlyOwn = false
     /// A commit has no user who could repeat the command, so it goes on where a command fails.
     var isOfCommit = false
+    /// The names of the files' services that a command's deployment leaves alone; empty for other deployments.
+    var bystanders: Set<String> = []
     /// The failure for other commands' changes. It is due once the remaining services have converged, and a failure of
     /// those is still rolled back.
     private(set) var overtaken: CommandFailure?

@@ -14,6 +14,7 @@ extension StackDeployment {
         var builders: [String: ServicePlan] = [:]
         var targets = try await buildTargets()
         var finished: Set<String> = []
+        var shown: [BuildDefinition] = []
         for index in plan.buildOrder {
             let service = plan.services[index]
             defer { finished.insert(service.key) }
@@ -30,7 +31,10 @@ extension StackDeployment {
                 var builder = engine
                 if try await isDue(build, image) {
                     let resolved = try plan.resolvingServices(in: build, finished: finished)
-                    builder = try await run(resolved, of: image, on: try targets[image]?.builder())
+                    // Services with the same `build` and no `image` each get a name for what the cache already has.
+                    let isQuiet = wait.quiet || !build.ignoresCache && shown.contains(where: resolved.makesSameImage)
+                    builder = try await run(resolved, of: image, on: try targets[image]?.builder(), isQuiet: isQuiet)
+                    shown.append(resolved)
                 } else {
                     // No build is due, but push a local image that names no registry: other nodes may lack it.
                     guard isOfCluster, await has("images", image, []) else { continue }
@@ -52,7 +56,8 @@ extension StackDeployment {
 
     /// - Parameter manager: nil for the client's own.
     /// - Returns: a client for the manager that has the image.
-    private func run(_ build: BuildDefinition, of image: String, on manager: BuildTarget.Machine?) async throws
+    private func run(_ build: BuildDefinition, of image: String, on manager: BuildTarget.Machine?, isQuiet: Bool)
+        async throws
         -> EngineClient
     {
         var job = try BuildJob(build, image: image, architecture: manager?.architecture, engine.output)
@@ -67,7 +72,8 @@ extension StackDeployment {
         }
         recorder.mark(.build, image, .running)
         recorder.releaseTurn()
-        try await recorder.report()
+        // The build for a command is no deployment.
+        if DeploymentRecorder.current != nil { try await recorder.report() }
         // A build may well succeed without its agents and limits, so their lack does not fail the deployment.
         for (id, source) in build.agents.sorted(by: { $0.key < $1.key }) {
             do {
@@ -78,12 +84,12 @@ extension StackDeployment {
             }
         }
         do {
-            _ = try await job.run(builder, BuildView(wait.quiet ? .quiet : .auto, to: engine.output))
+            _ = try await job.run(builder, BuildView(isQuiet ? .quiet : .auto, to: engine.output))
         } catch let failure as CommandFailure where failure.httpStatus == 403 {
             if job.agents.isEmpty, job.ulimits.isEmpty { throw failure }
             engine.output.warning("\(build.place): building without build.ssh and build.ulimits: \(failure.message)")
             (job.agents, job.ulimits) = ([:], [])
-            _ = try await job.run(builder, BuildView(wait.quiet ? .quiet : .auto, to: engine.output))
+            _ = try await job.run(builder, BuildView(isQuiet ? .quiet : .auto, to: engine.output))
         }
         recorder.mark(.build, image, .done)
         return builder

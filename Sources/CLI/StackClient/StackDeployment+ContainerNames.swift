@@ -14,7 +14,7 @@ extension StackDeployment {
     mutating func admitContainerNames() async throws {
         guard plan.services.contains(where: { $0.containerName != nil }) else { return }
         var warnings: [String] = []
-        let hasOlderNode = try await mayHaveOlderNode()
+        let hasOlderNode = try await mayHaveNode(before: EngineVersion(0, 6, 0))
         let containers = try await plainContainerNames()
         // The files have the present names of the services that they describe or prune.
         let replaced = Set(
@@ -47,9 +47,9 @@ extension StackDeployment {
     }
 
     /// Also true if a socket proxy hides the nodes.
-    private func mayHaveOlderNode() async throws -> Bool {
+    private func mayHaveNode(before version: EngineVersion) async throws -> Bool {
         do {
-            return try await engine.hasNode(before: EngineVersion(0, 6, 0))
+            return try await engine.hasNode(before: version)
         } catch let failure as CommandFailure where failure.isBlockedByProxy {
             return true
         }
@@ -86,11 +86,12 @@ extension StackDeployment {
         }
     }
 
-    /// Gives services that are otherwise unchanged the aliases that they lack. That is no update: their tasks stay, no
+    /// Gives services that are otherwise unchanged their `container_name`. That is no update: their tasks stay, no
     /// x-pre-deploy runs, and no dependent restarts.
     mutating func addContainerNames() async throws {
         for service in plan.services {
-            guard let name = service.containerName?.name, objects.lacksContainerName(service),
+            let name = service.lookupName ?? service.spec.labels[ServiceSpec.containerNameLabel]
+            guard try await needsName(name, service),
                 case .keep(let existing, _) = try objects.step(
                     for: service, resolution: resolution(for: service), restarts: false),
                 // An update would start these. They get the alias with their next change.
@@ -107,8 +108,18 @@ extension StackDeployment {
             _ = try await engine.updateService(existing, to: spec, printsWarnings: false)
             let written: Docker.Service = try await engine.get(["services", existing.ID])
             objects.services = objects.services.map { $0.ID == written.ID ? written : $0 }
-            say("Adding the name \(name) to service \(service.spec.name)")
+            if let name { say("Adding the name \(name) to service \(service.spec.name)") }
         }
+    }
+
+    private func needsName(_ name: String?, _ service: ServicePlan) async throws -> Bool {
+        if objects.lacksContainerName(service) { return true }
+        guard let present = existing(service.spec.name) else { return false }
+        let known = present.Spec.Labels?[ServiceSpec.containerNameLabel]
+        // Before 0.8.0, only an alias had the label. A deployer's write could confine the tasks, which replaces them.
+        guard known != name, known != nil || verdict == nil else { return false }
+        // Older managers would make the label's update the target of the next rollback.
+        return try await !mayHaveNode(before: EngineVersion(0, 8, 0))
     }
 }
 

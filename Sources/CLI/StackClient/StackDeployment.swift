@@ -95,11 +95,9 @@ package struct StackDeployment {
         recorder.plan(removals.map { DeploymentRecorder.Step(.removal, $0.Spec.Name ?? $0.ID) })
         scope.changed.formUnion(removals.compactMap(\.Spec.Name))
         recorder.enter(.applying)
-        let isNew = objects.services(of: plan.name).isEmpty
+        let isNew = objects.services(of: plan.name).isEmpty && scope.bystanders.isEmpty
         do {
-            for network in plan.networks { try await deploy(network) }
-            for secret in plan.secrets { try await deploy(secret, kind: .secrets) }
-            for config in plan.configs { try await deploy(config, kind: .configs) }
+            try await deployObjects()
             try await recordOrigins(of: plan.secrets, .secrets)
             try await recordOrigins(of: plan.configs, .configs)
             try await addContainerNames()
@@ -113,6 +111,12 @@ package struct StackDeployment {
             throw failure
         }
         if !undoes { try await finish() }
+    }
+
+    mutating func deployObjects() async throws {
+        for network in plan.networks { try await deploy(network) }
+        for secret in plan.secrets { try await deploy(secret, kind: .secrets) }
+        for config in plan.configs { try await deploy(config, kind: .configs) }
     }
 
     /// The stack's services that the plan does not ask for.
@@ -155,6 +159,7 @@ package struct StackDeployment {
         try await objects.look(engine)
         objects.services = try await services
         try checkFolder()
+        objects.services.removeAll { [scope] in scope.bystanders.contains($0.Spec.Name ?? "") }
         // These share a round trip with the policy. The keepers serve only a warning, so their request may fail.
         let isNew = objects.services(of: plan.name).isEmpty
         async let mounts = isNew ? [] : engine.slotVolumes()

@@ -133,8 +133,8 @@ package struct StackObjects {
         wanted.addressPlaces = service.networks.compactMap(\.addressPlace).map(\.lineDescription)
         for (use, place) in zip(service.networks, spec.task.networks) where use.hasContainerName {
             wanted.containerNameNetworks.insert(place.network)
-            wanted.spec.labels[ServiceSpec.containerNameLabel] = use.aliases.last
         }
+        if let name = service.lookupName { wanted.spec.labels[ServiceSpec.containerNameLabel] = name }
         return wanted
     }
 

@@ -11,6 +11,7 @@ public struct CommandLease: Hashable, Sendable {
     /// The leader removes a job whose client has been silent for this long.
     public static let timeout = Duration.seconds(20)
 
+    /// The job ends with this service. For one that is only in a client's files, this is the job's own id.
     public var service: ServiceID
     public var renewals: UInt64
 

@@ -100,20 +100,22 @@ extension Revision.Subject: Choice {
 
 extension ServiceSpec {
     /// Whether a rollback between the two specs would change nothing. Ignores forced updates, registry credentials, the
-    /// folder label, and the replica count chosen by autoscaling.
+    /// lookup labels, and the replica count chosen by autoscaling.
     public func isSameRevision(as other: ServiceSpec) -> Bool { self == other || revised == other.revised }
 
     /// The label in which swarmctl records the folder that a stack is deployed from.
     public static let folderLabel = "swarm.stack.folder"
 
-    public var withoutFolder: ServiceSpec {
+    /// The spec without the labels that only help commands to find the service.
+    public var withoutLookupLabels: ServiceSpec {
         var result = self
         result.labels[ServiceSpec.folderLabel] = nil
+        result.labels[ServiceSpec.containerNameLabel] = nil
         return result
     }
 
     var revised: ServiceSpec {
-        var result = withoutFolder
+        var result = withoutLookupLabels
         result.task.forceUpdate = 0
         result.task.namesSlotsAfterNodes = false
         result.task.container.registryAuth = nil

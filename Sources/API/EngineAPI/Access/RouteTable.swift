@@ -62,7 +62,7 @@ extension ServiceRoute {
     var access: RouteAccess {
         switch self {
         case .revisions(let name): .view(.service(name))
-        case .create, .placement: .deploy(.filtered)
+        case .create, .placement, .runSpec: .deploy(.filtered)
         case .logs(let name), .rebalance(let name), .promote(let name): .deploy(.service(name))
         // Admission checks that the caller may enter the container.
         case .run(let name), .renew(let name): .deploy(.service(name))

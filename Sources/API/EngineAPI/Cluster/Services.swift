@@ -10,7 +10,7 @@ import Problems
 
 /// Service routes besides those of ``ObjectKind``.
 enum ServiceRoute: SubjectRoute {
-    case create, placement
+    case create, placement, runSpec
     case logs(String), revisions(String)
     /// Extensions of Docker's API.
     case rebalance(String), promote(String), run(String), renew(String)
@@ -19,6 +19,7 @@ enum ServiceRoute: SubjectRoute {
         switch (method, path.count, path.last) {
         case (.post, 2, "create"): self = .create
         case (.post, 2, "placement"): self = .placement
+        case (.post, 2, "run"): self = .runSpec
         case (.get, 3, "revisions"): self = .revisions(path[1])
         case (.get, 3, "logs"): self = .logs(path[1])
         case (.post, 3, "rebalance"): self = .rebalance(path[1])
@@ -38,6 +39,7 @@ enum ServiceRoute: SubjectRoute {
         case .rebalance(let name): try await api.serviceRebalance(name, exchange)
         case .promote(let name): try await api.servicePromote(name)
         case .run(let name): try await api.serviceRun(name, exchange)
+        case .runSpec: try await api.serviceRunSpec(exchange)
         case .renew(let name): try await api.serviceRenew(name)
         }
     }

@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import ClusterState
+import DockerSchema
 import HTTPTypes
 import Logging
 import NIOCore
@@ -27,6 +28,12 @@ final class RemoteRequests: ChannelDuplexHandler {
         /// The request body is being forwarded to the other node.
         case sending(RemoteCall)
         case over
+    }
+
+    private enum Destination: Sendable {
+        case here(uri: String)
+        case node(RemoteCall)
+        case answered(BriefAnswer)
     }
 
     private let api: EngineAPI
@@ -98,26 +105,9 @@ final class RemoteRequests: ChannelDuplexHandler {
         let loop = context.eventLoop
         // The task is never cancelled: everything it awaits has a timeout.
         Task { [api, port, logger] in
-            let result: Result<RemoteCall?, any Error>
+            let result: Result<Destination, any Error>
             do {
-                if case .exec(let id) = target.subject { try api.execLosses.check(id) }
-                let place =
-                    switch target.subject {
-                    case .container(let name): await port.place(of: name)
-                    case .exec(let id): api.remoteExecs.place(of: id)
-                    case .node(let id): await port.place(ofNode: id)
-                    case .builder(let id): try await api.place(ofBuilder: id, port)
-                    }
-                result = .success(
-                    try await place.asyncMap { place in
-                        let method = HTTPRequest.Method(head.method.rawValue) ?? .options
-                        try await api.authorize(forwarding: method, head.uri, body: body, to: place)
-                        await api.record(AuditedCall(method, head.uri, execBody: body), forwardedTo: place)
-                        let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder)
-                        return RemoteCall(
-                            channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
-                            isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target)
-                    })
+                result = .success(try await Self.destination(of: target, head, body: body, api, port, on: loop))
             } catch {
                 logger.info("\(head.method) \(head.uri): \(error)")
                 result = .failure(error)
@@ -129,17 +119,55 @@ final class RemoteRequests: ChannelDuplexHandler {
         }
     }
 
+    private static func destination(
+        of target: RemoteTarget, _ head: HTTPRequestHead, body: [UInt8]?, _ api: EngineAPI,
+        _ port: any RemoteContainerPort, on loop: any EventLoop
+    ) async throws -> Destination {
+        if case .exec(let id) = target.subject { try api.execLosses.check(id) }
+        var uri = head.uri
+        var place =
+            switch target.subject {
+            case .container(let name): await port.place(of: name)
+            case .exec(let id): api.remoteExecs.place(of: id)
+            case .node(let id): await port.place(ofNode: id)
+            case .builder(let id): try await api.place(ofBuilder: id, port)
+            }
+        if place == nil, case .container(let name) = target.subject {
+            let isWanted = head.headers.first(name: Docker.containerNamesHeader) != "0"
+            switch try await api.meaning(ofContainerName: name, for: target.action, isWanted: isWanted) {
+            case .container(let id)?:
+                uri = target.uri(naming: id)
+                place = await port.place(of: id)
+            case .inspection(let json)?: return .answered(BriefAnswer(body: json))
+            case nil: break
+            }
+        }
+        guard let place else { return .here(uri: uri) }
+        let method = HTTPRequest.Method(head.method.rawValue) ?? .options
+        try await api.authorize(forwarding: method, uri, body: body, to: place)
+        await api.record(AuditedCall(method, uri, execBody: body), forwardedTo: place)
+        let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder)
+        return .node(
+            RemoteCall(
+                channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
+                isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target))
+    }
+
     private func found(
-        _ result: Result<RemoteCall?, any Error>, _ target: RemoteTarget, _ head: HTTPRequestHead,
+        _ result: Result<Destination, any Error>, _ target: RemoteTarget, _ head: HTTPRequestHead,
         _ context: ChannelHandlerContext
     ) {
         guard case .looking(let parts) = state else { return }
         switch result {
-        case .success(nil):
+        case .success(.answered(let answer)): end(with: answer, context)
+        case .success(.here(let uri)):
             state = .idle
-            for part in parts { context.fireChannelRead(wrapInboundOut(part)) }
+            var own = head
+            own.uri = uri
+            context.fireChannelRead(wrapInboundOut(.head(own)))
+            for part in parts.dropFirst() { context.fireChannelRead(wrapInboundOut(part)) }
             context.fireChannelReadComplete()
-        case .success(let call?):
+        case .success(.node(let call)):
             state = .sending(call)
             let text = target.head(of: head, at: call.place, caller: call.caller)
             call.channel.write(ByteBuffer(string: text), promise: nil)
@@ -152,13 +180,17 @@ final class RemoteRequests: ChannelDuplexHandler {
     }
 
     private func end(_ error: any Error, _ context: ChannelHandlerContext) {
-        state = .over
-        let channel = context.channel
-        socket?.writeAndFlush(NIOAny(lastAnswer(error))).whenComplete { _ in channel.close(promise: nil) }
+        end(with: BriefAnswer(failure: error), context)
     }
 
-    private func lastAnswer(_ error: any Error) -> ByteBuffer {
-        var answer = BriefAnswer(failure: error)
+    private func end(with answer: BriefAnswer, _ context: ChannelHandlerContext) {
+        state = .over
+        let channel = context.channel
+        socket?.writeAndFlush(NIOAny(lastAnswer(answer))).whenComplete { _ in channel.close(promise: nil) }
+    }
+
+    private func lastAnswer(_ answer: BriefAnswer) -> ByteBuffer {
+        var answer = answer
         answer.fields.append(("Connection", "close"))
         var buffer = ByteBuffer()
         answer.write(to: &buffer, common: CommonFields.lines(at: api.cluster.now()))
@@ -191,7 +223,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         let session = StreamSession(terms, client: client, api: api)
         let end = ProgramEnd(.socket, session)
         let pipeline = call.channel.pipeline.syncOperations
-        try pipeline.addHandler(MissingAnswer(lastAnswer(call.loss)))
+        try pipeline.addHandler(MissingAnswer(lastAnswer(BriefAnswer(failure: call.loss))))
         if call.target.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
         try reportLosses(of: call, client)
         try pipeline.addHandler(end)
@@ -271,13 +303,6 @@ private struct RemoteCall: Sendable {
     func finish() {
         if isChunked { channel.write(ByteBuffer(string: "0\r\n\r\n"), promise: nil) }
         channel.flush()
-    }
-}
-
-extension Optional where Wrapped: Sendable {
-    fileprivate func asyncMap<Result>(_ body: (Wrapped) async throws -> Result) async throws -> Result? {
-        guard let self else { return nil }
-        return try await body(self)
     }
 }
 

@@ -42,6 +42,16 @@ struct RemoteTarget: Sendable {
 
     var isForBuilder: Bool { if case .builder = subject { true } else { false } }
 
+    /// The path after the container's name, such as `logs`.
+    var action: String { segments.dropFirst(index + 1).joined(separator: "/") }
+
+    /// The request's target with another name for its container.
+    func uri(naming container: String) -> String {
+        var segments = segments
+        segments[index] = Substring(container)
+        return "/\(segments.joined(separator: "/"))\(query)"
+    }
+
     /// The id of the exec that the request starts.
     var startedExec: String? {
         guard case .exec(let id) = subject, segments.dropFirst(index + 1) == ["start"] else { return nil }

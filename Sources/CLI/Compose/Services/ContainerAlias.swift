@@ -9,6 +9,14 @@ public struct ContainerAlias: Hashable, Sendable {
 }
 
 extension ServiceReader {
+    /// The `container_name`, if a container could have it.
+    var lookupName: String? {
+        guard let field = service["container_name"], !field.isNullOrEmpty, let name = try? field.text() else {
+            return nil
+        }
+        return name.utf8.count <= ComposeLimits.nameBytes && name.hasOnlyNameCharacters ? name : nil
+    }
+
     /// Nil if the service has none, or answers to that name anyway.
     mutating func containerName() throws(ComposeError) -> ContainerAlias? {
         // A sidecar has no name in a network with Docker either.
@@ -25,15 +33,12 @@ extension ServiceReader {
         let labels = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard name.utf8.count <= ComposeLimits.nameBytes,
             labels.allSatisfy({ (1...ComposeLimits.nameLabelBytes).contains($0.count) }),
-            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) })
+            name.hasOnlyNameCharacters
         else {
             ignore(field, because: "DNS cannot resolve such a name")
             return nil
         }
-        guard uses.contains(where: { PredefinedNetwork(rawValue: $0.network) == nil }) else {
-            ignore(field, because: "containers have no names in the service's network")
-            return nil
-        }
+        guard uses.contains(where: { PredefinedNetwork(rawValue: $0.network) == nil }) else { return nil }
         return ContainerAlias(name: name, path: field.path, place: field.keyPlace)
     }
 }
@@ -72,5 +77,9 @@ extension StackReader {
 }
 
 extension String {
+    fileprivate var hasOnlyNameCharacters: Bool {
+        allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }
+    }
+
     fileprivate func isSameName(as other: String) -> Bool { lowercased() == other.lowercased() }
 }

@@ -78,7 +78,9 @@ struct ServiceReader {
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
             choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
             relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
-            containerName: containerName, exposedPorts: ExposedPorts.tcp(among: exposed))
+            containerName: containerName, lookupName: lookupName,
+            linkedServices: stack.links.filter { $0.service == service.key }.map(\.other),
+            exposedPorts: ExposedPorts.tcp(among: exposed))
     }
 
     private func checkName() throws(ComposeError) {

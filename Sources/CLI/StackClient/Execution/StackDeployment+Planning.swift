@@ -95,7 +95,8 @@ extension StackDeployment {
 }
 
 extension ServicePlan {
-    fileprivate var conditions: [ServiceProcedure.Dependency.Condition] {
+    /// In the order of the dependencies.
+    var conditions: [ServiceProcedure.Dependency.Condition] {
         dependencies.map { dependency in
             switch dependency.condition {
             case .started: .started

@@ -16,7 +16,7 @@ extension StackDeployment {
         for line in WarningSummary.lines(plan.warnings) { recorder.warn(line) }
         let outcome = await EngineClient.$record.withValue(recorder) { await runToEnd() }
         if outcome.failure?.disconnection != nil, undoes, recorder.view != nil { notes.leaveToLeader() }
-        await recorder.end(outcome, detaches: wait.detach && outcome.failure == nil)
+        await recorder.end(outcome, detaches: !watches && outcome.failure == nil)
         // With `--detach`, a hook that waits for its data is no more a failure than a service that does.
         if wait.detach, let failure = outcome.failure, failure.awaitsChoice, failure.isLeftToLeader {
             engine.output.warning(failure.message)
@@ -24,6 +24,9 @@ extension StackDeployment {
         }
         return outcome
     }
+
+    /// A command awaits only the conditions of its dependencies, which may fail until it has set them up.
+    private var watches: Bool { !wait.detach && scope.bystanders.isEmpty }
 
     private mutating func runToEnd() async -> DeploymentOutcome {
         do {
@@ -49,7 +52,7 @@ extension StackDeployment {
         recorder.enter(.watching)
         recorder.mark(.watch, "", .running)
         recorder.releaseTurn()
-        guard !wait.detach else { return }
+        guard watches else { return }
         // The wait's own requests report a daemon that is away, and a deployment that has ended.
         try? await recorder.report()
         adoptRecord()

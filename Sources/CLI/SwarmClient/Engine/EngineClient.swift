@@ -212,6 +212,9 @@ package struct EngineClient: Sendable {
         // The client derives no Host from a socket's path, and HTTP/1.1 requires one.
         if base.hasPrefix("http+unix:") { request.headers.add(name: "Host", value: "localhost") }
         for (name, value) in headers { request.headers.add(name: name, value: value) }
+        if path.first == "containers", !request.headers.contains(name: Docker.containerNamesHeader) {
+            request.headers.add(name: Docker.containerNamesHeader, value: "0")
+        }
         request.body = body
         let response: HTTPClientResponse
         do {

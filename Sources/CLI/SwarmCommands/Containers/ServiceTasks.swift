@@ -1,3 +1,4 @@
+import ClusterModel
 import Deploying
 import DockerSchema
 package import SwarmClient
@@ -12,23 +13,49 @@ extension EngineClient {
             let tasks = try? await get(["tasks"], filters, as: [Docker.Task].self)
         else { return nil }
         let nodes = (try? await nodeNames()) ?? [:]
-        return tasks.filter { $0.Status.State == "running" }
+        let running = tasks.filter { $0.Status.State == "running" }
+        // A task is `starting` until it is healthy, which may take a command in it.
+        let starting = tasks.filter { $0.Status.State == "starting" && $0.Status.ContainerStatus?.PID ?? 0 > 0 }
+        return (running.isEmpty ? starting : running)
             .sorted { ($0.Slot ?? 0, $0.NodeID ?? "") < ($1.Slot ?? 0, $1.NodeID ?? "") }
             .map { ($0.place, $0.NodeID.map { nodes[$0] ?? $0 } ?? "") }
     }
 
-    /// The only running task of the service with this name, unless a container has the name. Otherwise the name itself.
-    func containerOrOnlyTask(_ name: ContainerName) async -> ContainerName {
+    /// The container with this name, else the only running task of such a service, else the task with that
+    /// `container_name`, else the name itself.
+    func containerOrOnlyTask(_ name: ContainerName) async throws -> ContainerName {
         do {
             try await send("GET", name.path("json"))
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
             if let tasks = await runningTasks(ofService: name.text), tasks.count == 1 {
                 return ContainerName(tasks[0].name)
             }
+            do { return try await container(withContainerName: name) } catch let other as CommandFailure
+                where other.cause == .noSuchContainer
+            {
+                return name
+            }
         } catch {
             // The command's own request reports the error.
         }
         return name
+    }
+
+    /// Finds the task's container that a compose file gives this `container_name`. Only this request asks for that.
+    func container(withContainerName name: ContainerName) async throws -> ContainerName {
+        let answer = try await send("GET", name.path("json"), headers: [(Docker.containerNamesHeader, "1")])
+        return ContainerName(try DockerJSON.decode(Docker.Container.self, from: answer).Id)
+    }
+
+    /// Runs a request, and if the name means nothing else, repeats it for the task with that `container_name`.
+    func orContainerName<Value>(_ name: ContainerName, _ request: (ContainerName) async throws -> Value) async throws
+        -> Value
+    {
+        do {
+            return try await request(name)
+        } catch let failure as CommandFailure where failure.missingContainer == name.text {
+            return try await request(try await container(withContainerName: name))
+        }
     }
 
     /// Returns a message that suggests task names, or the command for services, if the missing container is a service; otherwise nil.

@@ -30,15 +30,23 @@ struct ComposeOptions: ParsableArguments {
 
     @Flag(help: "Fail if there are warnings about the files, except for hints, and change nothing") var strict = false
 
-    /// - Parameter check: examines the plan. Faults of the files are reported even if the daemon does not answer.
+    /// - Parameters:
+    ///   - service: the key of a service whose profiles are active too.
+    ///   - overrides: further files, which are read last.
+    ///   - check: examines the plan. Faults of the files are reported even if the daemon does not answer.
     /// - Throws: ``CommandFailure`` with file, line and column.
-    func plan(stack: String?, shipsFiles: Bool, _ engine: EngineClient, check: (StackPlan) throws -> Void) async throws
+    func plan(
+        stack: String?, shipsFiles: Bool, service: String? = nil, overrides: [ComposeFile] = [], _ engine: EngineClient,
+        check: (StackPlan) throws -> Void
+    ) async throws
         -> StackPlan
     {
         var input = try input { loader, first in
             loader.namingFolder = Self.namingFolder(of: first)
             loader.shipsFiles = shipsFiles
+            loader.targetService = service
         }
+        input.files += overrides
         let keyring = Self.keyring
         let name = try await input.name(given: stack, keyring, engine)
         let fault = try await input.addVariables(ofStack: name, engine)

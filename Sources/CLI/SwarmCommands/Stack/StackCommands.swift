@@ -10,7 +10,7 @@ struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
-            StackDeploy.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
+            StackDeploy.self, StackRun.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
             StackRetry.self, MaintenanceCommand.self, StackRestoreCommand.self,
             StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,

@@ -17,6 +17,12 @@ extension Confinement {
         {
             return service
         }
+        // An unchanged deployment may add the label of a `container_name`.
+        if let former, caller.isAdministrator, service.spec != former.spec,
+            service.spec.withoutLookupLabels == former.spec.withoutLookupLabels
+        {
+            return service
+        }
         let staysConfined = !caller.isAdministrator || former?.spec.task.isConfined == true
         let stack = service.spec.stack ?? ""
         guard staysConfined || tables.stack(named: stack)?.policy != nil else { return service }
@@ -150,7 +156,9 @@ extension Service {
             expected.labels[label] = spec.labels[label]
         }
         let isRemoval = spec.task.withAliases(of: former.spec.task, onlyAdding: true) == former.spec.task
-        return expected == spec && (mayAdd || isRemoval)
+        let name = spec.labels[ServiceSpec.containerNameLabel]
+        let gainsName = name != nil && name != former.spec.labels[ServiceSpec.containerNameLabel]
+        return expected == spec && (mayAdd || isRemoval && !gainsName)
     }
 }
 

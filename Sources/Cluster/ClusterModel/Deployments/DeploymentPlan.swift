@@ -135,7 +135,7 @@ extension ServiceSpec {
     public static let buildLabel = "swarm.stack.build"
     /// The label, also of containers, with the settings that hold values of encrypted files.
     public static let encryptedLabel = "swarm.stack.encrypted"
-    /// Names the alias that comes from `container_name`.
+    /// The label with the file's `container_name`, which may be an alias too.
     public static let containerNameLabel = "swarm.stack.container-name"
 
     public var withoutStaticAddresses: ServiceSpec {

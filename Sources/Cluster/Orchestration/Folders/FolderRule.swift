@@ -216,7 +216,7 @@ struct FolderRule {
     )
         -> StoredVolume?
     {
-        guard need.isRecorded else { return nil }
+        guard need.isRecorded || creates else { return nil }
         let former = need.record(of: task, on: node, among: known, tables, id: id)
         var folder = former.folder ?? BoundFolder()
         let state = state(on: node)

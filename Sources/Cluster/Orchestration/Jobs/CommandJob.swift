@@ -7,6 +7,14 @@ public import Primitives
 public struct CommandJob: Sendable {
     private static let suffixCharacters = 6
 
+    public enum Origin: Hashable, Sendable {
+        case storedService
+        /// The spec is from a client's files, and its service need not be deployed.
+        case files(keepsPorts: Bool, keepsAliases: Bool)
+    }
+
+    public var origin = Origin.storedService
+    /// Empty for the image's command, which only a spec from files may ask for.
     public var command: [String]
     /// Nil keeps the service's; `[""]` removes it.
     public var entrypoint: [String]?
@@ -31,16 +39,25 @@ public struct CommandJob: Sendable {
         guard let hook = isPreDeploy ? tables.preDeployHook(of: service.spec) : ServiceProcedure.Hook() else {
             throw Failure(.failedPrecondition, "\(service.spec.name) was deployed without x-pre-deploy")
         }
-        guard isPreDeploy || !command.isEmpty else { throw Failure(.invalidArgument, "the command is missing") }
+        guard isPreDeploy || !command.isEmpty || origin != .storedService else {
+            throw Failure(.invalidArgument, "the command is missing")
+        }
         guard !service.spec.isHook else {
             throw Failure(.invalidArgument, "\(service.spec.name) is a temporary job: name its service")
         }
         let replica = tables.firstReplica(of: service, now: now)
         var spec = self.spec(id, for: service, like: replica, from: hook)
-        if let node = try tables.nodeWithData(of: replica, service) {
+        if let node = try tables.nodeWithData(of: replica, service, isStored: origin == .storedService) {
             spec.task.placement.constraints.append(Constraint(key: .nodeID, .equal(node.description)))
         }
-        try ServiceValidation.validateAlone(spec)
+        if case .files(let keepsPorts, let keepsAliases) = origin {
+            spec.createdBindTargets = service.spec.createdBindTargets
+            if keepsPorts { spec.ports = service.spec.ports }
+            if keepsAliases { spec.task.networks = service.spec.withoutStaticAddresses.task.networks }
+            try ServiceValidation.validate(spec, in: tables)
+        } else {
+            try ServiceValidation.validateAlone(spec)
+        }
         spec.labels.merge(service.spec.labels.filter { $0.key.hasPrefix(Disconnect.labelPrefix) }) { $1 }
         var job = ServiceUpdates.created(id, spec, now: tables.startOfRun(of: spec, at: now))
         job.job?.lease = CommandLease(service: service.id)
@@ -88,7 +105,7 @@ extension ClusterTables {
 
     /// The jobs of the commands that run for a service.
     public func commands(of service: ServiceID) -> [Service] {
-        services.sorted.filter { $0.job?.lease?.service == service }
+        services.sorted.filter { $0.job?.lease?.service == service && $0.id != service }
     }
 
     /// The next task of the service's first slot, preferably of one that runs. It is never stored.
@@ -102,7 +119,9 @@ extension ClusterTables {
     /// The node of the replica's volumes and writable binds; nil if it has none yet.
     ///
     /// - Throws: ``Failure`` if the command would run on an empty or outdated volume of the same name.
-    fileprivate func nodeWithData(of replica: ClusterTask, _ service: Service) throws(Failure) -> NodeID? {
+    fileprivate func nodeWithData(of replica: ClusterTask, _ service: Service, isStored: Bool) throws(Failure)
+        -> NodeID?
+    {
         guard
             replica.spec.container.mounts.contains(where: { $0.folderName != nil || !$0.readOnly && $0.dataPath != nil }
             )
@@ -122,9 +141,13 @@ extension ClusterTables {
         if data?.hasChoice == true { throw refusal("it has to start once on the data that was chosen for it") }
         let folder = storedVolumes { $0.folder?.use == .started && $0.service == service.spec.name }
             .first { $0.binding.slot == replica.slot || $0.binding.slot == 0 }
+        // Files may mount the volumes of other services, or of earlier commands, which only their names identify.
+        var single = service
+        single.spec.mode = .replicated(1)
         let places: [NodeID?] = [
             data?.home, replica.nodeID, lastContainer(in: TaskSlot(of: replica))?.nodeID,
             preferredHome(of: replica, users), folder?.binding.node,
+            isStored ? nil : homeByName(of: replica, single, users),
         ]
         guard let node = places.compactMap({ $0 }).compactMap({ nodes[$0] }).first else { return nil }
         guard node.isAvailable else {
@@ -149,7 +172,8 @@ extension ClusterTables {
             // Agents compare the sources of rivals as they are written.
             let canWait = !source.contains("{{")
             if spec.mode == .replicated(0), canWait {
-                job.rivals = ([service.id] + service.rivals + commands(of: service.id).map(\.id)).sorted()
+                let others = services.sorted.filter { $0.isCommand && $0.spec.labels[CommandLease.label] == spec.name }
+                job.rivals = Set([service.id] + service.rivals + others.map(\.id)).subtracting([job.id]).sorted()
                 continue
             }
             job.spec.task.container.mounts[index].readOnly = true

@@ -52,7 +52,7 @@ public enum ServiceUpdates {
             }
         if isUnfinished {
             result.previousSpec?.mode = spec.mode
-        } else if spec.withoutFolder != service.spec.withoutFolder {
+        } else if spec.withoutLookupLabels != service.spec.withoutLookupLabels {
             result.previousSpec = service.spec
         }
         // Docker clients would mistake an earlier completed update for the end of this change, and not wait for its

@@ -42,7 +42,7 @@ public struct ServiceWrite: Sendable {
         guard let sentForm else { return service }
         var result = service
         result.sentForm = sentForm
-        result.wasLastUpdateUnchanged = former?.withoutFolder == service.spec.withoutFolder
+        result.wasLastUpdateUnchanged = former?.withoutLookupLabels == service.spec.withoutLookupLabels
         return result
     }
 

@@ -14,6 +14,12 @@ extension Docker {
         public var Init: Bool?
         /// Runs the service's `x-pre-deploy` in place of `Cmd`.
         public var PreDeploy: Bool?
+        /// Only for `POST /services/run`: the service, which need not be deployed.
+        public var Spec: ServiceSpec?
+        /// Whether the container gets the published ports of `Spec`.
+        public var ServicePorts: Bool?
+        /// Whether the container gets the aliases of `Spec`.
+        public var UseAliases: Bool?
         public init() {}
     }
 }

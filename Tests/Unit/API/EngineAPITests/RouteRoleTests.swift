@@ -40,7 +40,8 @@ import Testing
     ]
     /// Their bodies are empty, so admission has nothing to refuse.
     static let forAnyDeployer = [
-        "POST /services/create", "POST /services/placement", "POST /secrets/create", "POST /configs/create",
+        "POST /services/create", "POST /services/placement", "POST /services/run", "POST /secrets/create",
+        "POST /configs/create",
         "POST /networks/create", "GET /swarm/logs?stdout=1", "GET /swarm/repositories", "POST /auth", "POST /build",
         "POST /build/cancel", "POST /grpc", "POST /session", "POST /images/create?fromImage=postgres&tag=16",
         "GET /distribution/postgres:16/json", "GET /v2/_catalog",

@@ -12,7 +12,7 @@ import Testing
 
     @Test(arguments: [
         "container_name: DB", "container_name: m1, hostname: m1", "container_name: ''",
-        "container_name: m1, networks: {default: {aliases: [m1]}}",
+        "container_name: m1, networks: {default: {aliases: [m1]}}", "container_name: x, network_mode: host",
     ])
     func `A name that the service has anyway adds nothing`(keys: String) throws {
         let plan = try load("services: {db: {image: a, \(keys)}}")
@@ -24,7 +24,6 @@ import Testing
         ("container_name: APP", "", "the service app has that name"),
         ("container_name: x", ", hostname: x", "the service app has that name"),
         ("container_name: x", ", container_name: x", "the service app has that name"),
-        ("container_name: x, network_mode: host", "", "containers have no names in the service's network"),
         ("container_name: a b", "", "DNS cannot resolve such a name"),
         ("container_name: [x]", "", "it is not a name"),
     ])

@@ -31,16 +31,16 @@ struct CopyCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let from = CopyEndpoint(source)
-        let to = await resolved(destination, engine)
+        let to = try await resolved(destination, engine)
         switch (from, to) {
         case (.container(let name, let path), .here(let target)):
-            let name = try await engine.resolved(name)
+            let name = try await engine.orContainerName(name) { try await engine.resolved($0) }
             try await copyOut(ContainerArchiveClient(engine: engine, name: name), path, to: target)
         case (.container(let name, let path), .stream):
             guard !Console.isTerminal else {
                 throw CommandFailure("refusing to write a tar archive to the terminal: use a file or a pipe")
             }
-            let name = try await engine.resolved(name)
+            let name = try await engine.orContainerName(name) { try await engine.resolved($0) }
             let answer = try await ContainerArchiveClient(engine: engine, name: name).archive(of: path)
             try await Download.write(answer.body, to: nil)
         case (.here(let path), .container(let name, let target)):
@@ -63,10 +63,10 @@ struct CopyCommand: EngineCommand {
         }
     }
 
-    private func resolved(_ argument: String, _ engine: EngineClient) async -> CopyEndpoint {
+    private func resolved(_ argument: String, _ engine: EngineClient) async throws -> CopyEndpoint {
         let endpoint = CopyEndpoint(argument)
         guard case .container(let name, let path) = endpoint else { return endpoint }
-        let container = await engine.containerOrOnlyTask(name)
+        let container = try await engine.containerOrOnlyTask(name)
         return .container(container, path)
     }
 

@@ -43,6 +43,14 @@ struct InspectCommand: EngineCommand {
             {
                 object = try await self.object(full, engine)
             }
+            if object == nil, type == nil || type == .container {
+                do {
+                    let container = try await engine.container(withContainerName: ContainerName(name))
+                    object = try await self.object(container.text, engine)
+                } catch let failure as CommandFailure where failure.httpStatus != nil {
+                    if failure.httpStatus == 404, failure.cause == nil { Console.error(failure.message) }
+                }
+            }
             if let object { found.append(object) } else { missing.append(name) }
         }
         if !found.isEmpty || missing.isEmpty { try Inspection.print(found, format: format) }
@@ -84,8 +92,10 @@ struct ContainerInspectCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var found: [JSONValue] = []
         for name in containers {
-            let object: JSONValue = try await engine.reading(container: name, for: .inspect) {
-                try await engine.get($0.path("json"), size ? [("size", "1")] : [])
+            let object: JSONValue = try await engine.orContainerName(name) { name in
+                try await engine.reading(container: name, for: .inspect) {
+                    try await engine.get($0.path("json"), size ? [("size", "1")] : [])
+                }
             }
             found.append(object)
         }

@@ -34,7 +34,9 @@ struct LogsCommand: EngineCommand {
     @Flag(help: "Show the labels and variables that --log-opt adds to the log") var details = false
 
     func run(_ engine: EngineClient) async throws {
-        try await engine.reading(service: container.text) { try await show(ContainerName($0), engine) }
+        try await engine.orContainerName(container) { name in
+            try await engine.reading(service: name.text) { try await show(ContainerName($0), engine) }
+        }
     }
 
     private func show(_ container: ContainerName, _ engine: EngineClient) async throws {

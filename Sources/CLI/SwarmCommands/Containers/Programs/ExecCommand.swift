@@ -49,8 +49,10 @@ struct ExecCommand: ProgramCommand {
         let request = try request(Surroundings.current)
         // Check first: an exec that is created but never started would be left behind.
         if !detach { try LocalTerminal.check(input: interactive, hasTerminal: tty) }
-        let id = try await engine.reading(container: name, for: .execute) {
-            try await engine.post($0.path("exec"), [], request, as: Docker.ContainerCreated.self).Id
+        let id = try await engine.orContainerName(name) { name in
+            try await engine.reading(container: name, for: .execute) {
+                try await engine.post($0.path("exec"), [], request, as: Docker.ContainerCreated.self).Id
+            }
         }
         var start = Docker.ExecStart(Detach: detach, Tty: tty)
         start.ConsoleSize = request.ConsoleSize
