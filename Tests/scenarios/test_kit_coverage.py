@@ -60,7 +60,7 @@ class KitCoverage(CoverageCase):
         first, second = len(self.saved(data, "lines")), len(self.saved(str(created), "lines"))
         self.assertTrue(0 < second <= first <= second + 1, (first, second))
         self.assertEqual([task["ID"] for task in self.tasks(service)], before)
-        self.becomes(lambda: self.kinds("Advice"), ["local-repository"])
+        self.becomes(lambda: self.kinds("Advice"), ["local-repository", "unsaved-data"])
 
 
 @slow

@@ -38,6 +38,7 @@ public struct Cluster: Hashable, Sendable {
     public var dismissedAdvice: [String] = []
     public var kit: RecoveryKit?
     public var recovery: KitRecovery?
+    public var kitScope = KitScope()
     /// The latest restores of stacks, oldest first.
     public var stackRestores: [StackRestore] = []
 
@@ -106,6 +107,10 @@ extension Cluster: StructMessage {
         try coder.list(170, "dismissed_advice", &dismissedAdvice)
         try coder.field(180, "kit", &kit)
         try coder.field(181, "recovery", &recovery)
+        var scope = kitScope == .blank ? nil : kitScope
+        try coder.field(182, "kit_scope", &scope)
+        kitScope = scope ?? .blank
+        coder.uses(.kitScope, if: scope != nil)
         try coder.list(200, "stack_restores", &stackRestores)
         coder.uses(.recoveryKit, if: kit != nil || recovery != nil)
         coder.uses(.dismissedAdvice, if: !dismissedAdvice.isEmpty)

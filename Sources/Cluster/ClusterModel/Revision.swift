@@ -118,6 +118,7 @@ extension ServiceSpec {
         var result = withoutLookupLabels
         result.task.forceUpdate = 0
         result.task.namesSlotsAfterNodes = false
+        result.labels[ServiceSpec.relativeBindsLabel] = nil
         result.task.container.registryAuth = nil
         // For an autoscaled service, only whether there are any replicas counts.
         if isAutoscaled, case .replicated(let count) = mode { result.mode = .replicated(min(count, 1)) }

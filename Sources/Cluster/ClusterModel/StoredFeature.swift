@@ -112,6 +112,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// ``TaskFindings``, ``TakenPort`` and ``DoorStatus/refusingRoutes``.
     case finding
     case shortfall
+    case kitScope
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -130,6 +131,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
+        case .kitScope: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
@@ -213,6 +215,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .boundFolder: "the record of a bind"
         case .deployment: "the record of a deployment"
         case .recoveryKit: "a recovery kit"
+        case .kitScope: "the choice of folders for a recovery kit"
         case .history: "the history of problems"
         case .refreshCount: "the count of a copy's refreshes"
         case .stackRestore: "the restore of a stack"

@@ -124,6 +124,8 @@ public struct Restic: Sendable {
         public var copiedAt: Timestamp?
         /// Containers are frozen until the pass ends, so it runs at normal priority.
         public var isUrgent = false
+        /// The files to leave out, as paths below `_data` with a leading slash.
+        public var omitted: [String] = []
 
         public init(folder: String, host: String, tags: SnapshotTags, parent: String? = nil) {
             self.folder = folder
@@ -139,6 +141,10 @@ public struct Restic: Sendable {
     ) async throws -> String {
         var arguments = ["backup", "--json", "--host=" + pass.host] + pass.tags.texts.map { "--tag=" + $0 }
         arguments += pass.parent.map { ["--parent=" + $0] } ?? ["--force"]
+        for path in pass.omitted {
+            let pattern = path.map { #"\*?["#.contains($0) ? "\\\($0)" : String($0) }.joined()
+            arguments.append("--exclude=" + Restic.dataFolder + pattern)
+        }
         if let time = pass.copiedAt {
             arguments += ["--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
         }

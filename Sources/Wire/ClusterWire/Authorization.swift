@@ -49,6 +49,9 @@ public enum AuthorizationTable {
         "swarm.v1.Volumes/Survey": [.manager],
         "swarm.v1.Volumes/Paths": [.manager],
         "swarm.v1.Volumes/Estimate": [.manager],
+        "swarm.v1.Volumes/SurveyBinds": [.manager],
+        "swarm.v1.Volumes/ReadBind": [.manager],
+        "swarm.v1.Volumes/WriteBind": [.manager],
         "swarm.v1.Volumes/Backup": [.manager],
         "swarm.v1.Volumes/Restore": [.manager],
     ]

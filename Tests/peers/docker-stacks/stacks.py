@@ -91,7 +91,7 @@ SPELLINGS = {
     # alias that comes from container_name.
     "Labels": lambda labels: {name: text for name, text in labels.items()
                               if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group",
-                                              "swarm.stack.create",
+                                              "swarm.stack.create", "swarm.stack.relative",
                                               "swarm.stack.container-name")},
     "Configs": lambda uses: [{**use, "File": {**use["File"], "Name": "/" + use["File"]["Name"].lstrip("/")}} for use in uses]}
 

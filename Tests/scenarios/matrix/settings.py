@@ -320,6 +320,9 @@ ORCHESTRATION = [
     Setting("sticky", "swarm.sticky", {"x-sticky": True}, modes=SCALABLE, needs="volume", traits=Trait.STICKY),
     Setting("no-backup", "swarm.kit.skip swarm.stack.await-backups",
             {"x-backup": False} | deploy(labels={"swarm.stack.await-backups": "true"})),
+    # scenarios/test_kit_folders.py has the backups that these labels cause.
+    Setting("saved-binds", "swarm.stack.backup swarm.stack.relative",
+            deploy(labels={"swarm.stack.backup": "/bound"})),
     Setting("quorum", "swarm.quorum", {"x-quorum": "members"}, modes=SCALABLE),
     Setting("disconnect", "swarm.disconnect", {"x-disconnect": {"replace-after": "1h", "stop-after": "30m"}},
             modes=SERVICES, traits=Trait.OUTLASTS_LOSS),

@@ -194,7 +194,7 @@ extension BackupRoute {
         case .password: .admin
         case .addRepository, .removeRepository, .checkRepository, .list, .backUp, .restore, .storeCluster: .admin
         case .draftKit, .beginKit, .endKit, .saveState: .admin
-        case .coverage, .checkCoverage, .backUpCovered: .admin
+        case .coverage, .checkCoverage, .backUpCovered, .include, .exclude: .admin
         }
     }
 }

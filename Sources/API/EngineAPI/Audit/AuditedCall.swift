@@ -42,6 +42,8 @@ struct AuditedCall: Hashable {
         }
         let name = path.dropFirst().joined(separator: "/")
         switch (method, kind, path.count, last) {
+        case (.post, "swarm", 3, "include"), (.post, "swarm", 3, "exclude"):
+            self.init("kit \(last)", on: query["name"] ?? "")
         case (.post, "containers", 2, "create"): self.init("container create", on: query["name"] ?? "")
         case (.get, "containers", 3, "archive"): self.init("cp from", in: path[1], query["path"])
         case (.put, "containers", 3, "archive"): self.init("cp to", in: path[1], query["path"])

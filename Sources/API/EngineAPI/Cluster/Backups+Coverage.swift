@@ -30,12 +30,43 @@ extension BackupRequests {
         }
     }
 
+    /// The nodes' present binds. Without a kit, and for the preview of `kit create`, the scope is that of a new one.
+    private func surveyed() async -> (scope: KitScope, faults: [String]) {
+        var (scope, faults) = (tables.kitScope, [String]())
+        do { (scope, faults) = try await port.surveyBinds() } catch {
+            faults = ["new binds may be missing here: \(error)"]
+        }
+        if tables.cluster?.kit == nil || query.flag("size") { scope.isAutomatic = true }
+        return (scope, faults)
+    }
+
+    func choose(isIncluded: Bool) async throws -> Response {
+        let name = try query.required("name")
+        let scope = await surveyed().scope
+        try await api.write { try $0.changes(choosing: name, isIncluded: isIncluded, scope) }
+        return Reply.empty(.noContent)
+    }
+
+    /// The hints of a deployment, by path.
+    func unsavedData(of stack: String) async -> [String: String] {
+        var hints: [String: String] = [:]
+        for (_, data, gap) in tables.undecidedData(await surveyed().scope)
+        where data.services.contains(where: { $0.spec.stack == stack }) {
+            let command = Docker.Remedy("", "swarmctl", "kit", gap.takesYes ? "include" : "exclude", data.name).Command
+            hints[data.name] =
+                "\(data.name) is in no backup of the recovery kit, and \(gap.rawValue). Give its bind "
+                + "\(gap.takesYes ? "`x-backup: true` or " : "")`x-backup: false`, or run `\(command)`"
+        }
+        return hints
+    }
+
     /// The volumes and binds of all nodes. With `size`, the nodes measure those that a kit would back up.
     func coverage() async -> Docker.Coverage {
-        let places = await coveredPlaces()
+        let (scope, faults) = await surveyed()
+        let places = await coveredPlaces(scope)
         var answer = Docker.Coverage()
         answer.Items = places.map { Docker.Coverage.Item($0.data, on: $0.node) }
-        answer.Warnings = bindWarnings(places.map(\.data))
+        answer.Warnings = faults + tables.bindWarnings(places.map(\.data))
         guard query.flag("size") else { return answer }
         let asked = Dictionary(grouping: places.filter { $0.data.cover == .kit }, by: \.node.id)
         let nodes = asked.keys.sorted().compactMap { tables.nodes[$0] }
@@ -55,29 +86,10 @@ extension BackupRequests {
         return answer
     }
 
-    private func bindWarnings(_ all: [CoveredData]) -> [String] {
-        let written = all.filter { $0.cover == .skipped(.foreign) }.map(\.name)
-        let read = tables.services.sorted.flatMap { service in
-            service.spec.task.container.mounts.filter {
-                $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
-            }.compactMap(\.dataPath)
-        }.filter { path in !all.contains { (path + "/").hasPrefix($0.name + "/") } }
-        let lists = [
-            (written, "are NOT backed up; move their files into volumes, or back them up in another way"),
-            (
-                read,
-                "are read-only and not backed up; keep a copy for the new machine, or deploy relative ones with --ship-files"
-            ),
-        ]
-        return lists.filter { !$0.0.isEmpty }.map { paths, text in
-            "these binds \(text): \(Set(paths).sorted().joined(separator: ", "))"
-        }
-    }
-
     /// Omits the folders of removed services that have been deleted since.
-    private func coveredPlaces() async -> [(node: Node, data: CoveredData)] {
+    private func coveredPlaces(_ scope: KitScope) async -> [(node: Node, data: CoveredData)] {
         var places = tables.nodes.sorted.sorted { $0.hostname < $1.hostname }.flatMap { node in
-            tables.coverage(on: node).map { (node: node, data: $0) }
+            tables.coverage(on: node, scope).map { (node: node, data: $0) }
         }
         let orphans = Dictionary(grouping: places.filter { $0.data.isOrphan && $0.data.isFolder }, by: \.node.id)
         let nodes = orphans.keys.sorted().compactMap { tables.nodes[$0] }
@@ -102,35 +114,34 @@ extension BackupRequests {
 
     /// Takes the ages from the repositories, because a node does not know that its backups have been deleted.
     func checkCoverage(with file: KitFile?) async -> Docker.Coverage {
-        var answer = await checkState(with: file)
+        let (state, manifest) = await checkState(with: file)
+        var answer = state
         let (stored, faults) = await backups(in: tables.cluster?.repositories ?? [])
         let byName = Dictionary(grouping: stored, by: \.volume)
         answer.Problems += faults
-        let places = await coveredPlaces()
-        answer.Warnings += bindWarnings(places.map(\.data))
+        let (scope, unlisted) = await surveyed()
+        let places = await coveredPlaces(scope)
+        answer.Warnings += unlisted + tables.bindWarnings(places.map(\.data))
         for (node, data) in places {
             var (item, name) = (Docker.Coverage.Item(data, on: node), data.name)
             if case .inside(let outer) = data.cover { name = outer }
-            let identity = node.description?.volumes?.named(name)?.data?.identity
-            let last = byName[name]?.last { backup in
-                // A copy of this cluster, or its original, may back up to the same repository.
-                guard
-                    backup.incarnation == tables.cluster?.incarnation || tables.maker(of: backup) != nil
-                        || backup.time <= node.meta.createdAt
-                else { return false }
-                guard let identity, let saved = backup.identity else {
-                    // A recovery may have put a folder on a node with another name.
-                    let isRecovered =
-                        tables.cluster?.recovery != nil && data.isFolder && tables.maker(of: backup) == nil
-                    return backup.host == node.hostname || isRecovered
-                }
-                return identity.continues(saved)
-            }
+            let last = tables.lastBackup(on: node, among: byName[name] ?? [])
             item.SavedAt = last?.time.rfc3339
             if data.cover == .kit, tables.cluster?.kit == nil || item.Note != nil { item.SavedBy = nil }
             if item.SavedBy != nil, last == nil, faults.isEmpty {
                 let command = data.cover == .kit ? "kit backup" : "volume backup \(node.hostname)/\(name)"
                 answer.Problems.append("\(name) on \(node.hostname) has no backup: run `swarmctl \(command)`")
+            }
+            if data.cover == .sealed, let manifest {
+                // A recovery puts the files of all machines on its first one.
+                let isSaved = manifest.boundFiles.contains {
+                    $0 == node.hostname + name || manifest.savedAt < node.meta.createdAt && $0.hasSuffix(name)
+                }
+                (item.SavedBy, item.SavedAt) = ("kit", isSaved ? manifest.savedAt.rfc3339 : nil)
+                if !isSaved {
+                    answer.Problems.append(
+                        "\(name) on \(node.hostname) is not in the saved state: run `swarmctl kit backup`")
+                }
             }
             answer.Items.append(item)
         }
@@ -150,9 +161,9 @@ extension BackupRequests {
     }
 
     /// Opens the newest saved state with the file, or else with the cluster's own copy of the kit.
-    private func checkState(with file: KitFile?) async -> Docker.Coverage {
+    private func checkState(with file: KitFile?) async -> (Docker.Coverage, KitManifest?) {
         var answer = Docker.Coverage()
-        guard let cluster = tables.cluster else { return answer }
+        guard let cluster = tables.cluster else { return (answer, nil) }
         var manifest: KitManifest?
         if let kit = cluster.kit, let repository = cluster.kitRepository {
             let own = KitFile(kit, repository: repository, cluster: cluster.id)
@@ -184,48 +195,28 @@ extension BackupRequests {
         }
         var state = Docker.Coverage.Item(Kind: "state", Name: "cluster")
         state.SavedAt = manifest?.savedAt.rfc3339
-        answer.Items = [state] + images(in: manifest)
+        answer.Items = [state]
+        answer.Problems += manifest?.fileFaults ?? []
+        for image in tables.images(in: manifest) {
+            var item = Docker.Coverage.Item(Kind: image.isOfFiles ? "files" : "image", Name: image.name)
+            (item.Services, item.SavedAt) = (image.services, image.isSaved ? state.SavedAt : nil)
+            answer.Items.append(item)
+        }
         for (index, item) in answer.Items.enumerated() where cluster.kit != nil {
             answer.Items[index].SavedBy = "kit"
             if manifest != nil, item.SavedAt == nil {
                 answer.Problems.append("\(item.Name) is not in the saved state: run `swarmctl kit backup`")
             }
         }
-        return answer
-    }
-
-    /// One item for each name of an image or of shipped files. It has a backup if all versions in use have one.
-    private func images(in manifest: KitManifest?) -> [Docker.Coverage.Item] {
-        let (pushed, saved) = (ClusterNeeds(tables).managersCopies, manifest?.images ?? [])
-        let missing = manifest?.missingImages ?? []
-        let versions = Dictionary(grouping: pushed + saved + missing) { String($0.prefix { $0 != "@" }) }
-        let specs = tables.services.sorted.map(\.spec).sorted { $0.name < $1.name }
-        return versions.sorted { $0.key < $1.key }.compactMap { name, versions in
-            var item = Docker.Coverage.Item(Kind: "image", Name: name)
-            var isSaved = versions.contains(where: saved.contains) && !versions.contains(where: missing.contains)
-            for spec in specs {
-                for used in spec.task.container.imageNames {
-                    let hostless = HostlessImageName(used)
-                    guard [used, used + ":latest", hostless?.repository].contains(name) else { continue }
-                    if item.Services.last != spec.name { item.Services.append(spec.name) }
-                    if used != spec.task.container.image { item.Kind = "files" }
-                    let version = "\(name)@\(hostless?.digest ?? tables.cluster?.image(named: used)?.digest ?? "")"
-                    if pushed.contains(version), !saved.contains(version) { isSaved = false }
-                }
-            }
-            item.SavedAt = isSaved ? manifest?.savedAt.rfc3339 : nil
-            // An unused image may be gone from all nodes.
-            return isSaved || manifest == nil || !item.Services.isEmpty ? item : nil
-        }
+        return (answer, manifest)
     }
 }
 
 extension Docker.Coverage.Item {
     fileprivate init(_ data: CoveredData, on node: ClusterModel.Node) {
-        self.init(
-            Kind: !data.isFolder ? "volume" : data.cover == .skipped(.foreign) ? "bind" : "folder", Name: data.name)
+        self.init(Kind: data.isFolder ? "folder" : "volume", Name: data.name)
         (self.Node, self.NodeID) = (node.hostname, node.id.description)
-        Services = data.services.map(\.spec.name).sorted()
+        (Services, IsCovered) = (data.users, true)
         switch data.cover {
         case .kit:
             (SavedBy, Note) = (
@@ -234,7 +225,9 @@ extension Docker.Coverage.Item {
         case .own:
             (SavedBy, SavedAt) = ("x-backup", node.description?.volumes?.named(data.name)?.backup?.savedAt?.rfc3339)
         case .inside(let outer): Note = "always backed up with \(outer)"
-        case .skipped(let reason): Note = reason.rawValue
+        case .sealed: (Kind, Note) = ("config", "saved with the state")
+        case .skipped(let reason): (Note, IsCovered) = (reason.rawValue, false)
+        case .open(let gap): (Kind, Note, IsCovered) = (data.isFolder ? "bind" : "volume", gap.rawValue, false)
         }
     }
 }

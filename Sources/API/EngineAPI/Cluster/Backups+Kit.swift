@@ -108,6 +108,7 @@ extension BackupRequests {
         let added = try await add(file.Repository, isOfKit: true, hints: hints)
         try await api.write { tables in
             var stored = try Self.cluster(of: tables, with: file)
+            stored.kitScope.isAutomatic = StoredFeature.refusal(of: [.kitScope], in: tables) == nil
             if tables.cluster?.kit == nil { stored.kit?.status.dueAt = api.cluster.now() }
             return [.update(.cluster(stored), bySpec: false)]
         }
@@ -138,9 +139,11 @@ extension BackupRequests {
             progress(line)
             let (snapshot, manifest) = try await port.saveState()
             (line.Status, line.Snapshot, line.Total) = (nil, snapshot, manifest.imageBytes)
+            var faults = manifest.fileFaults
             if !manifest.missingImages.isEmpty {
-                line.Warning = "no node has given these images: " + manifest.missingImages.joined(separator: ", ")
+                faults.append("no node has given these images: " + manifest.missingImages.joined(separator: ", "))
             }
+            if !faults.isEmpty { line.Warning = faults.joined(separator: "; ") }
             return line
         }
     }

@@ -14,7 +14,7 @@ enum BackupRoute: SubjectRoute {
     case repositories, addRepository, removeRepository, checkRepository, password
     case list, backUp, restore, storeCluster
     case draftKit, beginKit, endKit, saveState
-    case coverage, checkCoverage, backUpCovered
+    case coverage, checkCoverage, backUpCovered, include, exclude
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
@@ -34,6 +34,8 @@ enum BackupRoute: SubjectRoute {
         case (.get, ["coverage"]): self = .coverage
         case (.post, ["coverage", "check"]): self = .checkCoverage
         case (.post, ["coverage", "backup"]): self = .backUpCovered
+        case (.post, ["coverage", "include"]): self = .include
+        case (.post, ["coverage", "exclude"]): self = .exclude
         default: return nil
         }
     }
@@ -53,6 +55,8 @@ enum BackupRoute: SubjectRoute {
             let file = exchange.query.flag("kit") ? try await exchange.body(KitFile.self).value : nil
             return try Reply.json(await requests.refreshed().checkCoverage(with: file))
         case .backUpCovered: return try requests.backUpCovered()
+        case .include: return try await requests.choose(isIncluded: true)
+        case .exclude: return try await requests.choose(isIncluded: false)
         case .list: return try await requests.list()
         case .backUp: return try requests.backUp()
         case .restore: return try await requests.restore()

@@ -116,7 +116,7 @@ final class RequestFigures: Sendable {
     /// which is harmless.
     private static let words: Set<String> = [
         "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "curves", "df",
-        "deployments", "disconnect", "dismissals", "coverage", "drain", "exec", "export",
+        "deployments", "disconnect", "dismissals", "coverage", "include", "exclude", "drain", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
         "maintenance", "placement", "problems", "promote", "run",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",

@@ -37,6 +37,8 @@ public protocol BackupPort: Sendable {
 
     /// Saves the cluster's state and images for its recovery kit.
     func saveState() async throws -> (snapshot: String, manifest: KitManifest)
+    /// Asks all nodes about their binds and plain containers. The faults name those that have not answered.
+    func surveyBinds() async throws -> (scope: KitScope, faults: [String])
     /// Opens a kit's repositories and its newest state.
     func verify(_ kit: KitFile) async throws -> KitManifest
 

@@ -28,6 +28,7 @@ package struct Advice: Hashable, Sendable {
         case skippedRuns = "skipped-runs"
         case twinWriters = "twin-writers"
         case twoManagers = "two-managers"
+        case unsavedData = "unsaved-data"
         case unusedPort = "unused-port"
     }
 
@@ -48,6 +49,7 @@ package struct Advice: Hashable, Sendable {
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables),
+            unsavedData(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),

@@ -34,7 +34,7 @@ package struct VolumeEntry {
     ///
     /// - Parameters:
     ///   - isForProblems: skip nodes without backups and copies, for requests that are repeated every few seconds.
-    ///   - withFolders: add the created binds that the kit backs up, under their paths.
+    ///   - withFolders: add the binds and the anonymous volumes of plain containers that the kit backs up.
     package static func all(
         in tables: ClusterTables, now: Timestamp, isForProblems: Bool = false, withFolders: Bool = false
     ) -> [VolumeEntry] {
@@ -60,7 +60,8 @@ package struct VolumeEntry {
         return nodes.flatMap { node in
             let mounted = (node.description?.volumes ?? []).filter(\.isMounted)
             let ofKit = tables.cluster?.kit == nil ? [] : node.description?.backups?.kit ?? []
-            let folders = ofKit.filter { withFolders && $0.name.hasPrefix("/") }.map {
+            let survey = tables.kitScope.survey(of: node.id)
+            let folders = ofKit.filter { withFolders && ($0.name.hasPrefix("/") || survey?[$0.name] != nil) }.map {
                 NodeVolume(name: $0.name, usedAt: .zero)
             }
             return (tables.ownVolumes(of: node) + mounted + folders).sorted { $0.name < $1.name }.map { volume in

@@ -206,6 +206,12 @@ public struct DataFolders {
                 }
             }
             plan.services[index].spec.createdBindTargets = targets
+            let relative = service.relativeBinds.filter { bind in
+                let holdsProject = bind.writtenPath.split(separator: "/").allSatisfy { $0 == "." || $0 == ".." }
+                let isReadOnly = service.spec.task.container.mounts.contains { $0.target == bind.target && $0.readOnly }
+                return !plan.ships(bind) && (isReadOnly || !holdsProject)
+            }
+            plan.services[index].spec[targetsOf: ServiceSpec.relativeBindsLabel] = Set(relative.map(\.target))
         }
         return (refusals, notices)
     }

@@ -105,6 +105,11 @@ struct VolumePolicy {
 extension Field {
     /// Whether a volume, mount or service has `x-backup: false`, which keeps it out of a recovery kit.
     var declinesBackups: Bool { written("x-backup")?.element.text.flatMap { Scalars.bool($0) } == false }
+    /// Whether this is a bind with `x-backup: true`.
+    var asksForBackups: Bool {
+        written("type")?.element.text == "bind"
+            && written("x-backup")?.element.text.flatMap { Scalars.bool($0) } == true
+    }
 }
 
 extension BackupPolicy.Label {
@@ -131,8 +136,8 @@ extension Diagnostics {
 
     /// Warns about a volume's keys at a service or one of its mounts.
     mutating func misplacedPolicies(in place: Field) {
-        for field in VolumePolicy.keys.compactMap(place.written) where field.key != "x-backup" || !place.declinesBackups
-        {
+        for field in VolumePolicy.keys.compactMap(place.written)
+        where field.key != "x-backup" || !(place.declinesBackups || place.asksForBackups) {
             misspelt(field, advice: ": it belongs to a volume in the top-level section volumes")
         }
     }

@@ -14,6 +14,7 @@ extension ServiceReader {
             if item.declinesBackups || stack.unsavedVolumes.contains(mount.folderName ?? "") {
                 unsavedTargets.insert(mount.target)
             }
+            if item.asksForBackups { savedTargets.insert(mount.target) }
             if case .bind = mount.source, !item.element.isMap { shortBinds.insert(mount.target) }
         }
         return found.values.sorted { $0.target < $1.target }

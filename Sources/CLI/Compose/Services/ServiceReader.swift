@@ -22,6 +22,7 @@ struct ServiceReader {
     var shortBinds: Set<String> = []
     /// The targets of the mounts with `x-backup: false`, also that of their volume.
     var unsavedTargets: Set<String> = []
+    var savedTargets: Set<String> = []
 
     init(stack: StackReader, service: Field) {
         self.stack = stack
@@ -59,6 +60,7 @@ struct ServiceReader {
         try readPlacementKeys()
         if service.declinesBackups { unsavedTargets = ["*"] }
         if !unsavedTargets.isEmpty { spec.kitSkips.formUnion(unsavedTargets) }
+        if !savedTargets.isEmpty { spec[targetsOf: ServiceSpec.savedBindsLabel].formUnion(savedTargets) }
         try readReadiness()
         try readRoutes()
         try readTrafficRules()

@@ -168,7 +168,7 @@ extension StackWriter {
     private func deploy(_ spec: ServiceSpec) -> Element? {
         let derived = [
             StackLabels.image, StackLabels.dependencies, StackLabels.folder, SharingGroup.label,
-            ServiceSpec.createdBindsLabel, ExposedPorts.label, StackLabels.templates,
+            ServiceSpec.createdBindsLabel, ServiceSpec.relativeBindsLabel, ExposedPorts.label, StackLabels.templates,
         ]
         var labels = spec.labels.filter { !derived.contains($0.key) }
         if spec.hasStableNames { labels[StableNames.label] = nil }

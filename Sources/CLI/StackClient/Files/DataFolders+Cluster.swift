@@ -135,14 +135,22 @@ extension StackDeployment {
         }
     }
 
-    /// Names the nodes of the folders that were created since ``placeFolders()``.
+    /// Names the folders that were created since ``placeFolders()``, and the new ones that a recovery kit lacks.
     func reportCreatedFolders() async {
-        guard let knownFolders, plan.services.contains(where: { !$0.spec.createdBindTargets.isEmpty }) else { return }
+        let mayCreate = knownFolders != nil && plan.services.contains { !$0.spec.createdBindTargets.isEmpty }
+        let changed = plan.services.map(\.spec).filter { attempted.contains($0.name) }
+        let added = Set(changed.flatMap(\.task.container.mounts).compactMap { $0.dataPath?.plainPath })
+            .subtracting(knownFolders ?? [])
+        guard mayCreate || !added.isEmpty else { return }
         do {
             let all = try await engine.get(
-                ["swarm", "volumes", "folders"], [("stack", plan.name)], as: Docker.StackFolders.self)
-            let new = all.Records.filter { $0.Created && !knownFolders.contains($0.Path ?? "") }
+                ["swarm", "volumes", "folders"], [("stack", plan.name), ("unsaved", "\(!added.isEmpty)")],
+                as: Docker.StackFolders.self)
+            let new = all.Records.filter { mayCreate && $0.Created && knownFolders?.contains($0.Path ?? "") == false }
             for line in Set(new.map { "Created folder \($0.Path ?? "") on node \($0.Node)" }).sorted() { say(line) }
-        } catch { engine.output.warning("cannot list the folders that were created: \(error)") }
+            for path in added.sorted() { if let hint = all.Unsaved?[path] { engine.output.warning(hint) } }
+        } catch let failure as CommandFailure where !mayCreate && [403, 404].contains(failure.httpStatus) {
+            // Older managers have neither records nor a kit.
+        } catch { engine.output.warning("cannot list the stack's folders: \(error)") }
     }
 }

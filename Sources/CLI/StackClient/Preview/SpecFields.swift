@@ -86,6 +86,7 @@ package struct SpecFields {
         // These labels are not settings of the service.
         spec.Labels?[SharingGroup.label] = nil
         spec.Labels?[ServiceSpec.createdBindsLabel] = nil
+        spec.Labels?[ServiceSpec.relativeBindsLabel] = nil
         spec.Labels?[StackLabels.folder] = nil
         spec.Labels?[StackLabels.templates] = nil
         spec.Labels?[ServiceSpec.containerNameLabel] = nil

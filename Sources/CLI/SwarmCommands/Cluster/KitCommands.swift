@@ -13,7 +13,8 @@ struct KitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "kit", abstract: "Back up everything, for a recovery with one file",
         subcommands: [
-            KitCreate.self, KitCheck.self, KitBackup.self, KitRestoreCommand.self, KitPassword.self, KitDisable.self,
+            KitCreate.self, KitCheck.self, KitBackup.self, KitInclude.self, KitExclude.self, KitRestoreCommand.self,
+            KitPassword.self, KitDisable.self,
         ])
 
     static let path = ["swarm", "kit"]

@@ -9,7 +9,7 @@ struct KitCheck: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "check", abstract: "Show what would be lost with all machines now",
         discussion: """
-            Lists the state, images, shipped files, volumes and writable binds with the age of their backups. Exits with 1 if \
+            Lists the state, images, shipped files, volumes and binds with the age of their backups. Exits with 1 if \
             a backup is missing, stale or incomplete, or if FILE does not open the newest one.
 
             EXAMPLES
@@ -83,6 +83,10 @@ enum KitCoverage {
     static func backUpAll(_ engine: EngineClient, isFirst: Bool) async throws {
         let items = try await engine.newer { try await engine.get(path, as: Docker.Coverage.self) }.Items
             .filter { $0.SavedBy != nil && (isFirst ? $0.SavedAt == nil : $0.Note == nil) }
+        try await backUp(items, engine)
+    }
+
+    static func backUp(_ items: [Docker.Coverage.Item], _ engine: EngineClient) async throws {
         let faults = await withTaskGroup(of: [String].self) { group in
             for (node, own) in Dictionary(grouping: items, by: { $0.NodeID ?? "" }) {
                 group.addTask { await backUp(own, on: node, engine) }

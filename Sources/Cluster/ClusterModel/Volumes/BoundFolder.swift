@@ -55,11 +55,8 @@ extension ServiceSpec {
     public static let createdBindsLabel = "swarm.stack.create"
 
     public var createdBindTargets: Set<String> {
-        get { Set((labels[Self.createdBindsLabel] ?? "").split(separator: ":").map { String($0).plainPath }) }
-        set {
-            let targets = Set(newValue.filter { !$0.contains(":") }.map(\.plainPath))
-            labels[Self.createdBindsLabel] = targets.isEmpty ? nil : targets.sorted().joined(separator: ":")
-        }
+        get { self[targetsOf: Self.createdBindsLabel] }
+        set { self[targetsOf: Self.createdBindsLabel] = newValue }
     }
 }
 

@@ -69,6 +69,9 @@ public struct KitManifest: Hashable, Sendable {
     public var missingImages: [String] = []
     /// The size of the blobs of `images`, which are mostly compressed.
     public var imageBytes: UInt64 = 0
+    /// The ``BoundTree/title`` of each bind whose files are in the state, and the reasons why some were not read anew.
+    public var boundFiles: [String] = []
+    public var fileFaults: [String] = []
 
     public init() {}
 }
@@ -82,6 +85,8 @@ extension KitManifest: StructMessage {
         try coder.list(3, "images", &images)
         try coder.list(4, "missing_images", &missingImages)
         try coder.field(5, "image_bytes", &imageBytes)
+        try coder.list(10, "bound_files", &boundFiles)
+        try coder.list(11, "file_faults", &fileFaults)
     }
 }
 

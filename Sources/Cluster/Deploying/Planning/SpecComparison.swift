@@ -48,6 +48,8 @@ public struct SpecComparison {
         var kept = spec
         // The group's label only places new tasks.
         for label in [ServiceSpec.folderLabel, SharingGroup.label] { kept.labels[label] = former.labels[label] }
+        // Older versions and Docker's client do not mark relative binds.
+        kept.labels[ServiceSpec.relativeBindsLabel] = former.labels[ServiceSpec.relativeBindsLabel]
         // Exposed ports matter only when a task starts.
         kept.labels[ExposedPorts.label] = former.labels[ExposedPorts.label]
         // Running tasks get a new `container_name` without an update.

@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 import Primitives
 
-/// A written volume or a writable bind of one node, and how a recovery kit treats it.
+/// A written volume or a bind of one node, and how a recovery kit treats it.
 public struct CoveredData: Sendable {
     public enum Cover: Hashable, Sendable {
         case kit
@@ -10,7 +10,11 @@ public struct CoveredData: Sendable {
         case own
         /// The folder is in the backup of the one with this path.
         case inside(String)
+        /// The files are saved with the state.
+        case sealed
         case skipped(Reason)
+        /// It has no backup, and no user has declined one.
+        case open(Gap)
     }
 
     public enum Reason: String, Sendable {
@@ -18,7 +22,21 @@ public struct CoveredData: Sendable {
         case preview = "belongs to a preview"
         case driver = "has a driver or options"
         case leftBehind = "no task will use it again"
-        case foreign = "not created by the cluster"
+        case excluded = "left out by kit exclude"
+        case share = "on a network share"
+        case special = "a socket, a device or swarmd's own files"
+        case repository = "belongs to a repository"
+    }
+
+    public enum Gap: String, Sendable {
+        case unasked = "needs a yes or no"
+        case unmeasured = "is not measured yet"
+        case large = "needs a yes or no above 5 GiB"
+        case manyFiles = "needs a yes or no beyond a stack's 16 MiB"
+        case largeFile = "exceeds a stack's 16 MiB of files: bind its folder"
+        case hasRepository = "contains a repository: move that"
+
+        public var takesYes: Bool { self != .largeFile && self != .hasRepository }
     }
 
     /// A volume's name, or a bind's path.
@@ -28,11 +46,29 @@ public struct CoveredData: Sendable {
     public var stack = ""
     /// Its services are removed, and may have opted out. Its backups continue, but only a user's request begins them.
     public var isOrphan = false
+    public var containers: [SurveyedContainer] = []
+    /// Nil for a node's reported volumes, and before its survey.
+    public var source: BoundSource?
+    public var isCreated = false
+    /// More than a worker's report asks for its backup. Only then may a recovery write to its path on another machine.
+    public var isVouched = false
 
     public var isFolder: Bool { name.hasPrefix("/") }
+    /// The sorted names of its services and plain containers.
+    public var users: [String] { (services.map(\.spec.name) + containers.map(\.name)).sorted() }
+}
+
+/// A service with the target at which it mounts the data.
+struct DataUse {
+    var service: Service
+    var target: String
+    /// Nil for an image's volume.
+    var mount: Mount?
 }
 
 extension ClusterTables {
+    public var kitScope: KitScope { cluster?.kitScope ?? .blank }
+
     /// The kit's order for the data; nil without a kit, in a drill, and for data that it does not back up.
     public func kitOrder(for data: CoveredData) -> BackupOrder? {
         guard data.cover == .kit, let cluster, !cluster.isDrill, let kit = cluster.kit,
@@ -56,17 +92,13 @@ extension ClusterTables {
 
     /// The node's volumes and then its binds, each sorted by name. It depends on no task, so that stopped services and
     /// jobs stay covered.
-    public func coverage(on node: Node) -> [CoveredData] { volumeCoverage(on: node) + folderCoverage(on: node) }
+    public func coverage(on node: Node) -> [CoveredData] { coverage(on: node, kitScope) }
 
-    /// A service with the target at which it mounts the data.
-    private struct Use {
-        var service: Service
-        var target: String
-        /// Nil for an image's volume.
-        var mount: Mount?
+    public func coverage(on node: Node, _ scope: KitScope) -> [CoveredData] {
+        volumeCoverage(on: node, scope) + folderCoverage(on: node, scope)
     }
 
-    private func volumeCoverage(on node: Node) -> [CoveredData] {
+    private func volumeCoverage(on node: Node, _ scope: KitScope) -> [CoveredData] {
         // A volume with an image's volume inside has only a mount point, and its task still waits for it.
         let nesting = Set(node.volumes.filter { $0.data?.target.isEmpty == false && !$0.usedBy.isEmpty }.map(\.usedBy))
         let volumes = node.volumes.filter {
@@ -75,11 +107,11 @@ extension ClusterTables {
                     && ($0.data?.isWritten != false || nesting.contains($0.usedBy))
         }
         if volumes.isEmpty { return [] }
-        var (named, templates) = ([String: [Use]](), [(pattern: String, use: Use)]())
+        var (named, templates) = ([String: [DataUse]](), [(pattern: String, use: DataUse)]())
         for service in services.sorted {
             for mount in service.spec.task.container.mounts {
                 guard case .volume(let name, _, _) = mount.source, !name.isEmpty else { continue }
-                let use = Use(service: service, target: mount.bindingTarget, mount: mount)
+                let use = DataUse(service: service, target: mount.bindingTarget, mount: mount)
                 if name.contains("{{") { templates.append((name, use)) } else { named[name, default: []].append(use) }
             }
         }
@@ -92,9 +124,9 @@ extension ClusterTables {
             if uses.isEmpty, !volume.usedBy.isEmpty, volume.data?.asideOf == "",
                 let owner = volume.service.flatMap({ services[$0] }), !target.isEmpty
             {
-                uses = [Use(service: owner, target: target)]
+                uses = [DataUse(service: owner, target: target)]
             }
-            var data = covered(volume.name, by: uses, stack: volume.stack)
+            var data = covered(volume.name, by: uses, stack: volume.stack, scope)
             data.isOrphan = uses.isEmpty && !volume.usedBy.isEmpty
             if volume.isMounted {
                 data.cover = .skipped(.driver)
@@ -117,38 +149,8 @@ extension ClusterTables {
             }
     }
 
-    private func folderCoverage(on node: Node) -> [CoveredData] {
-        let records = storedVolumes { $0.binding.node == node.id && $0.folder?.use == .started }
-        var found: [CoveredData] = []
-        for (path, same) in Dictionary(grouping: records, by: \.name).sorted(by: { $0.key < $1.key }) {
-            let uses = same.compactMap { record -> Use? in
-                guard let service = service(named: record.service) else { return nil }
-                let mount = service.spec.task.container.mounts.first { mount in
-                    guard let source = mount.boundPath, mount.target.plainPath == record.binding.target else {
-                        return false
-                    }
-                    return source.contains("{{") || source.plainPath == path
-                }
-                return mount.map { Use(service: service, target: record.binding.target, mount: $0) }
-            }
-            var data = covered(path, by: uses, stack: same[0].folder?.stack ?? "")
-            data.isOrphan = uses.isEmpty
-            let isCreated = same.contains { $0.folder?.isCreated == true }
-            if !isCreated, uses.isEmpty { continue }
-            if let outer = found.first(where: {
-                $0.cover == .kit && (data.isOrphan || !$0.isOrphan) && path.hasPrefix($0.name + "/")
-            }) {
-                data.cover = .inside(outer.name)
-            } else if !isCreated, data.cover == .kit {
-                data.cover = .skipped(.foreign)
-            }
-            found.append(data)
-        }
-        return found
-    }
-
     /// Data is left out only if all of its writers say so.
-    private func covered(_ name: String, by uses: [Use], stack owner: String) -> CoveredData {
+    func covered(_ name: String, by uses: [DataUse], stack owner: String, _ scope: KitScope) -> CoveredData {
         var data = CoveredData(name: name, stack: owner)
         for use in uses where !data.services.contains(where: { $0.id == use.service.id }) {
             data.services.append(use.service)
@@ -160,6 +162,8 @@ extension ClusterTables {
             data.cover = .skipped(.preview)
         } else if !uses.isEmpty, deciding.allSatisfy({ !$0.service.spec.kitSkips.isDisjoint(with: ["*", $0.target]) }) {
             data.cover = .skipped(.optedOut)
+        } else if scope.excluded.contains(name) {
+            data.cover = .skipped(.excluded)
         }
         return data
     }
@@ -174,6 +178,7 @@ extension ClusterTables {
                 || before.spec.localVolumeTie != after.spec.localVolumeTie
                 || before.spec.task.isConfined != after.spec.task.isConfined
         case (nil, .service(let service)): return !service.spec.task.container.mounts.isEmpty
+        case (.cluster(let before), .cluster(let after)): return before.kitScope != after.kitScope
         case (.service, nil): return true
         case (.volume(let record), _), (_, .volume(let record)): return record.folder != nil
         default: return false

@@ -78,6 +78,12 @@ extension ClusterTables {
         for index in settings.repositories.indices { settings.repositories[index].check = nil }
         (settings.frontDoor, settings.recovery) = (cluster.frontDoor, cluster.recovery)
         add(settings.serialized())
+        var scope = cluster.kitScope
+        for survey in exchange(&scope.surveys, with: []) {
+            for container in survey.containers { add(container.serialized()) }
+            for source in survey.sources { add("\(survey.node) \(source.name) \(source.kind) \(source.bytes == nil)") }
+        }
+        if scope != .blank { add(scope.serialized()) }
         for receiver in cluster.notifications.receivers { add(receiver.name + receiver.target.url) }
         return sum
     }

@@ -34,8 +34,11 @@ extension ClusterTables {
         if item.services.isEmpty, lostData.contains(where: { $0.name == item.name && !$0.services.isEmpty }) {
             return false
         }
-        let folders = storedVolumes { $0.folder?.isCreated == true && $0.binding.node == node.id }
-        if folders.contains(where: { item.includes($0.name) || item.name.hasPrefix($0.name + "/") }) { return false }
+        let rivals = storedVolumes { record in
+            guard let folder = record.folder, record.binding.node == node.id else { return false }
+            return item.includes(record.name) || folder.isCreated && item.name.hasPrefix(record.name + "/")
+        }
+        if !rivals.isEmpty { return false }
         // A volume that an interrupted attempt has restored is no obstacle.
         let volumes = node.volumes.filter { $0.data?.origin != .restore || $0.usedBy != item.usedBy }
         if item.isNamesakeBack, volumes.named(item.name) != nil {

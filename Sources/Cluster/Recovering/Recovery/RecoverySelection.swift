@@ -29,8 +29,9 @@ public struct RecoverySelection: Sendable {
         let wanted = chosen + backups.filter { moments.contains($0.moment ?? "") }.map(\.id)
         let byName = Dictionary(grouping: backups, by: \.volume)
         let known = tables.nodes.sorted.flatMap(tables.ownVolumes).map(\.name) + tables.volumes.sorted.map(\.name)
+        let covered = coverage.values.joined().filter { $0.source != nil }.map(\.name)
         // A folder is sorted before those inside it, which its backup includes.
-        for name in Set(known + byName.keys).sorted() {
+        for name in Set(known + covered + byName.keys).sorted() {
             let all = byName[name] ?? []
             let sources = sources(of: name, all)
             if sources.isEmpty, let last = all.last, !data.contains(where: { $0.includes(name) }) {
@@ -38,6 +39,16 @@ public struct RecoverySelection: Sendable {
                     "\(name) is not restored, as this state does not use it; its last backup is \(last.summary)")
             }
             for source in sources where !data.contains(where: { $0.node == source.data.node && $0.includes(name) }) {
+                let cover = self.covered(source.data)?.cover
+                if cover == .sealed { continue }
+                if cover == .kit, !isRestorable(source.data), self.covered(source.data)?.isVouched == false,
+                    self.covered(source.data)?.isCreated == false, !all.isEmpty
+                {
+                    warnings.append(
+                        "\(source.data.title) is not restored, as only that worker has named the path: check it, and run "
+                            + "`swarmctl volume restore NODE//PATH`")
+                    continue
+                }
                 let policy = tables.nodes[source.data.node].flatMap { tables.backupPolicy(of: name, on: $0) }
                 let location = policy?.labels[BackupPolicy.Label.repository.rawValue] ?? ""
                 // Backups in other repositories are then outdated.
@@ -46,10 +57,13 @@ public struct RecoverySelection: Sendable {
                 try choose(for: source, among: sources.count == 1 ? readable : own(readable, of: source), wanted)
             }
         }
+        warnings += tables.lostContainers
         if let id = chosen.first(where: { id in !data.contains { $0.snapshot.hasPrefix(id) } }) {
             throw Failure(.notFound, "no volume or folder of this state has a backup \(id): check --backup and --at")
         }
     }
+
+    private func covered(_ item: LostData) -> CoveredData? { coverage[item.node]?.first { $0.name == item.name } }
 
     /// Workers can write to the repository, so only the state says which folders a backup may replace.
     private func isRestorable(_ item: LostData) -> Bool {
@@ -62,9 +76,14 @@ public struct RecoverySelection: Sendable {
                 $0.boundPath?.plainPath == item.name && spec.createdBindTargets.contains($0.target.plainPath)
             }
         }
-        if records.isEmpty { return isMounted }
+        let isCovered =
+            switch covered(item)?.cover {
+            case .kit, .inside: covered(item)?.isVouched == true
+            default: false
+            }
+        if records.isEmpty, !isCovered { return isMounted }
         // A folder that is no longer in use gives way to the newer backups of those inside it.
-        return records.contains { $0.name == item.name && $0.folder?.isCreated == true }
+        return (isCovered || records.contains { $0.name == item.name && $0.folder?.isCreated == true })
             && (coverage[item.node] ?? []).allSatisfy {
                 $0.name == item.name || !item.includes($0.name) || $0.cover != .kit
             }
@@ -135,6 +154,12 @@ public struct RecoverySelection: Sendable {
             add(
                 node.id, node.hostname, usedBy: volume.usedBy, volume.data?.identity,
                 isWritten: volume.data?.isWritten ?? true)
+        }
+        // Plain containers and read-only binds have no records.
+        for node in tables.nodes.sorted {
+            guard let data = coverage[node.id]?.first(where: { $0.name == name }), data.source != nil else { continue }
+            if case .skipped = data.cover { continue }
+            add(node.id, node.hostname, usedBy: "", nil)
         }
         guard found.isEmpty else { return found }
         for backup in backups.reversed() where backup.incarnation == tables.cluster?.incarnation {

@@ -48,7 +48,9 @@ public struct StackRestorePlan: Sendable {
             switch cover {
             case .inside(let outer): warnings.append("\(item.title) stays as it is: it is backed up with \(outer)")
             case .skipped(let reason): warnings.append("\(item.title) stays as it is: \(reason.rawValue)")
-            default:
+            case .sealed: warnings.append("\(item.title) stays as it is: only the kit's state has it")
+            case .open: warnings.append("\(item.title) stays as it is: it has no backup")
+            case .kit, .own:
                 if let backup = try backup(of: item, at: moment, among: own, all: Array(candidates.joined())) {
                     try add(item, from: backup)
                 } else {

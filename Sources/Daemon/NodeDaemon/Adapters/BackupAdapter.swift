@@ -81,6 +81,10 @@ struct BackupAdapter: BackupPort {
 
     func saveState() async throws -> (snapshot: String, manifest: KitManifest) { try await daemon.stateSaver.save() }
 
+    func surveyBinds() async throws -> (scope: KitScope, faults: [String]) {
+        try await KitBinds(daemon: daemon).survey(measuresFiles: true)
+    }
+
     func verify(_ kit: KitFile) async throws -> KitManifest { try await KitStore(kit, daemon).verify() }
 
     func store(clusterBackup: UploadBody, in repository: BackupRepository) async throws -> String {

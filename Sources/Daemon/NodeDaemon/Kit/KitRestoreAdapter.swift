@@ -60,6 +60,7 @@ final class KitRestoreAdapter: KitRestorePort {
         line.Plan?.Migrations = Docker.Remedy.migrations(
             missedBy: plan.local.map(\.data) + plan.restoring.tables.lostData, in: plan.saved)
         report(line)
+        for title in plan.manifest.boundFiles { report(.init("The state has the bound files of \(title)")) }
         if request.Force != true { try plan.checkRoom(stateFolder: daemon.folder.path) }
         if request.DryRun == true { return try await check(request.Kit) }
         try NodeRuntime.checkListening(addresses.listen, besides: nil)
@@ -90,6 +91,7 @@ final class KitRestoreAdapter: KitRestorePort {
         do {
             for item in plan.local { stagings.append(try await OwnThread.run("restore") { try item.makeStaging() }) }
             let staged = Array(zip(plan.local, stagings))
+            async let bound = plan.manifest.boundFiles.isEmpty ? [] : plan.store.boundTrees(plan.snapshot)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 // Machines that are gone take seconds not to answer, so the downloads do not wait for that.
                 if probesManagers { group.addTask { try await Self.checkGone(plan.saved) } }
@@ -104,9 +106,10 @@ final class KitRestoreAdapter: KitRestorePort {
                 }
                 while try await group.next() != nil {}
             }
+            let trees = try await bound.toInstall(besides: plan.local.map(\.path))
             try Task.checkCancellation()
             // The client's end must not cancel this part.
-            try await Task { try await begin(plan, staged, report) }.value
+            try await Task { try await begin(plan, staged, trees, report) }.value
         } catch {
             for staging in stagings {
                 do { try await OwnThread.run("restore") { try File.removeTree(staging) } } catch {
@@ -155,7 +158,9 @@ final class KitRestoreAdapter: KitRestorePort {
         report(.init("Downloaded \(data.title)"))
     }
 
-    private func begin(_ plan: KitRestoration, _ staged: [(StagedRestore, String)], _ report: @escaping Report)
+    private func begin(
+        _ plan: KitRestoration, _ staged: [(StagedRestore, String)], _ trees: [BoundTree], _ report: @escaping Report
+    )
         async throws
     {
         try await daemon.changing { daemon in
@@ -165,6 +170,15 @@ final class KitRestoreAdapter: KitRestorePort {
                 let origin = backup?.identity ?? backup?.restoredLineage.map { VolumeIdentity(lineage: $0) }
                 guard let kept = try await item.install(staging, origin: origin) else { continue }
                 report(.init("This machine's former \(item.data.name) is now \(kept)"))
+            }
+            let replaces = plan.restoring.tables.cluster?.isDrill == false
+            for tree in trees {
+                do {
+                    let notes = try await OwnThread.run("restore") { try tree.install(replaces: replaces) }
+                    for note in notes { report(.init(note)) }
+                } catch {
+                    report(.init("WARNING: \(tree.source.name) is not restored, so put it there yourself: \(error)"))
+                }
             }
             try await daemon.enter(plan.restoring.admitted, beginningWith: plan.restoring.tables)
             daemon.log.notice("this manager begins again from the kit's state of \(plan.manifest.savedAt.rfc3339)")

@@ -11,6 +11,7 @@ import Restic
 /// The files of one saved state, as its snapshot has them. The methods block.
 struct StateFiles: Sendable {
     static let imageFolder = "images"
+    static let bindsFile = "binds"
     private static let largestBytes = 1 << 30
 
     let folder: String
@@ -29,20 +30,29 @@ struct StateFiles: Sendable {
     func images() throws -> BlobFolder { try BlobFolder(path(Self.imageFolder)) }
 
     /// - Returns: the size of the state.
-    func write(_ tables: ClusterTables, _ manifest: KitManifest) throws -> UInt64 {
+    func write(_ tables: ClusterTables, _ manifest: KitManifest, _ trees: [BoundTree]) throws -> UInt64 {
         func sealing() throws -> LogSealing { LogSealing(key: try key(), salt: .random(in: 0 ... .max)) }
-        var sealer = try BackupSealer(try sealing())
-        let described = sealer.append(manifest.serialized()) + sealer.finish()
-        try File.replace(path("manifest"), with: described, mode: 0o600, isDurable: false)
+        for (name, bytes) in [("manifest", manifest.serialized()), (Self.bindsFile, ListMessage(trees).serialized())] {
+            var sealer = try BackupSealer(try sealing())
+            try File.replace(path(name), with: sealer.append(bytes) + sealer.finish(), mode: 0o600, isDurable: false)
+        }
         let state = Array(try ClusterBackup.sealed(tables, with: try sealing()).joined())
         try File.replace(path("state"), with: state, mode: 0o600, isDurable: false)
         return UInt64(state.count)
     }
 
-    func read() throws -> (manifest: KitManifest, tables: ClusterTables) {
+    private func opened(_ name: String) throws -> [UInt8] {
         var opener = try BackupOpener(key: try key())
-        let described = try opener.append(File.read(path("manifest"), maximumBytes: Self.largestBytes))
-        let manifest = try KitManifest(serialized: described + opener.finish())
+        return try opener.append(File.read(path(name), maximumBytes: Self.largestBytes)) + opener.finish()
+    }
+
+    func boundTrees() throws -> [BoundTree] {
+        if try KitManifest(serialized: opened("manifest")).boundFiles.isEmpty { return [] }
+        return try ListMessage<BoundTree>(serialized: opened(Self.bindsFile)).elements
+    }
+
+    func read() throws -> (manifest: KitManifest, tables: ClusterTables) {
+        let manifest = try KitManifest(serialized: opened("manifest"))
         var reader = try ClusterBackup.Reader(key: try key())
         try reader.append(File.read(path("state"), maximumBytes: Self.largestBytes))
         return (manifest, try reader.finish())
@@ -98,6 +108,12 @@ struct KitStore: Sendable {
                     "the state \(id.prefix(8)) in \(file.stateRepository.name) cannot be read (`restore --kit` takes "
                         + "an earlier one with --at): \(reason)")
             }
+        }
+    }
+
+    func boundTrees(_ id: String) async throws -> [BoundTree] {
+        try await downloading(id, without: [StateFiles.imageFolder]) { files in
+            try await OwnThread.run("kit") { try files.boundTrees() }
         }
     }
 

@@ -18,6 +18,7 @@ actor StateSaver {
     /// Stays on the leader, so that unchanged images are neither fetched nor read again.
     private let folder: String
     private var isSaving = false
+    private var surveyFaults: [String] = []
 
     init(_ daemon: Daemon) {
         self.daemon = daemon
@@ -32,7 +33,7 @@ actor StateSaver {
 
     /// Runs until cancelled.
     func run() async throws {
-        var schedule = StateSchedule()
+        var (schedule, surveyAt) = (StateSchedule(), Clock.now)
         while true {
             try await PollTimer.wait(StateSchedule.pollInterval)
             if isSaving { continue }
@@ -40,10 +41,24 @@ actor StateSaver {
                 Self.remove(folder, daemon.log)
                 continue
             }
+            if surveyAt <= Clock.now {
+                surveyAt = Clock.now + BindSurveying.interval
+                await survey(measuresFiles: false)
+            }
             guard schedule.isDue(manager.tables, now: Clock.now, wallClock: Clock.wallTime) else { continue }
             do { _ = try await save() } catch { daemon.log.warning("the cluster's state is not saved: \(error)") }
             schedule.onAttempted(now: Clock.now)
         }
+    }
+
+    /// A fault must not keep the state from being saved. `kit check` shows it too.
+    private func survey(measuresFiles: Bool) async {
+        var faults: [String]
+        do { faults = try await KitBinds(daemon: daemon).survey(measuresFiles: measuresFiles).faults } catch {
+            faults = ["\(error)"]
+        }
+        for fault in faults where !surveyFaults.contains(fault) { daemon.log.warning("recovery kit: \(fault)") }
+        surveyFaults = faults
     }
 
     /// Saves the present state, and records the outcome in the cluster.
@@ -55,6 +70,7 @@ actor StateSaver {
         guard let runtime = daemon.runtime, let manager = runtime.manager else {
             throw Failure(.unavailable, "this node is no longer a manager")
         }
+        await survey(measuresFiles: true)
         let now = Clock.wallTime
         let tables = try await manager.freshTables()
         guard let cluster = tables.cluster, let kit = cluster.kit, let repository = cluster.stateRepository else {
@@ -68,8 +84,10 @@ actor StateSaver {
             let images = KitImages(tables: tables, runtime: runtime, store: try daemon.machine.images.store())
             var manifest = try await images.gather(into: try files.images())
             (manifest.savedAt, manifest.version) = (now, Machine.engineVersion)
+            let (trees, faults) = try await KitBinds(daemon: daemon).gather(tables, earlier: earlier.last)
+            (manifest.boundFiles, manifest.fileFaults) = (trees.map(\.title), faults)
             let bytes = try await OwnThread.run("kit") { [manifest] in
-                try files.write(try tables.listing(imagesOf: manifest), manifest)
+                try files.write(try tables.listing(imagesOf: manifest), manifest, trees)
             }
             let state = StateSnapshot(
                 kit: kit.id, sequence: (earlier.last?.sequence ?? 0) &+ 1, lineage: cluster.lineage,

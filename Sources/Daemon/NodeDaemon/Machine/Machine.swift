@@ -175,7 +175,8 @@ final class Machine: NodePort {
             plainContainer: { [plain] text in
                 guard let id = ContainerID(text) else { return nil }
                 return try? await plain.process(id)
-            }
+            },
+            plainMounts: { [plain] in await plain.mounts() }
         ) { [self] in
             var description = try await description()
             description.overlayKey = overlayKeys.publicKey.bytes

@@ -1,10 +1,10 @@
 import AgentCore
-import ClusterModel
+public import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
 
-/// The source of a created bind, as backups and restores reach it.
+/// The source of a bind, as backups and restores reach it.
 enum BackupFolder {
     /// A label in the snapshots of orders with ``BackupOrder/isConfined``.
     static let confinedLabel = "swarm.folder.confined"
@@ -28,7 +28,28 @@ extension SharedDescriptor {
     var folderPath: String { "/proc/self/fd/\(descriptor.number)/." }
 }
 
+/// A plain container with its mounts, whether it runs or not.
+public struct PlainMounts: Sendable {
+    let user: VolumeUser
+    let spec: ContainerSpec
+    let isRemovedAtEnd: Bool
+
+    public init(id: String, name: String, spec: ContainerSpec, isRemovedAtEnd: Bool) {
+        (user, self.spec, self.isRemovedAtEnd) = (VolumeUser(.container, id: id, name: name), spec, isRemovedAtEnd)
+    }
+}
+
 extension ContainerTasks {
+    /// The tasks and plain containers that can write to the folder.
+    func writers(of path: String, _ plain: [PlainMounts]) -> [VolumeUser] {
+        let containers = plain.filter { container in
+            container.spec.mounts.contains {
+                !$0.readOnly && $0.boundPath?.pathNames.starts(with: path.pathNames) == true
+            }
+        }
+        return writers(of: path) + containers.map(\.user)
+    }
+
     /// The tasks that bind the folder, or one inside it, for writing. A confined task also counts with a folder above
     /// it, in which it could redirect a restore.
     func writers(of path: String) -> [VolumeUser] {

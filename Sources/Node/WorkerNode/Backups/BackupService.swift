@@ -2,6 +2,8 @@ import ClusterMessages
 import ClusterModel
 import ClusterWire
 import GRPCCore
+import LinuxSystem
+import Logging
 import Primitives
 
 /// Serves the backups and restores that users request through a manager.
@@ -21,6 +23,20 @@ struct BackupService: RegistrableRPCService {
         router.answer(NodeCalls.estimateBackups) { asked, _ in
             if asked.elements.isEmpty { return ListMessage(await backups.reportWritten()) }
             return ListMessage(await backups.tasks.estimates(of: asked.elements.map(\.name)))
+        }
+        router.answer(NodeCalls.surveyBinds) { question, _ in try await backups.binds.answer(question) }
+        router.stream(NodeCalls.readBind) { source, response, _ in
+            let tree = try await OwnThread.run("binds") {
+                do { return try BoundTree(reading: source) } catch { throw Failure(.failedPrecondition, "\(error)") }
+            }
+            try await tree.send(to: response)
+        }
+        router.exchange(NodeCalls.writeBind) { pieces, _, _ in
+            let tree = try await BoundTree(receiving: pieces, maximumBytes: BoundTree.largestBytes)
+            // The task that lacks the files names them. An error here would hold up the node's other files and its survey.
+            do { _ = try await OwnThread.run("binds") { try tree.install(replaces: false) } } catch {
+                backups.tasks.log.error("cannot restore \(tree.source.name): \(error)")
+            }
         }
         router.stream(NodeCalls.restoreVolume) { order, response, _ in
             try await relay(to: response) { try await backups.restore(order, report: $0) }

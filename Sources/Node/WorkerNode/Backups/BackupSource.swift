@@ -4,6 +4,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 import Restic
+import TreeSync
 
 /// One volume of a ``BackupRun``, with its repository opened.
 struct BackupSource: Sendable {
@@ -57,6 +58,14 @@ struct BackupSource: Sendable {
         if order.isOfFolder {
             (pass.folder, pass.mounted) = ("\(folders.path)/.kit", data)
             try File.createFolders("\(pass.folder)/\(Restic.dataFolder)", mode: 0o700)
+        }
+        pass.omitted = try await OwnThread.run("backup") { [data] in
+            var kits: [String] = []
+            try TreeVisit.walk(data, named: name) { entry in
+                if try entry.isKit() { kits.append(entry.path) }
+                return true
+            }
+            return kits
         }
         (self.order, self.policy, self.restic) = (order, policy, restic)
     }

@@ -12,6 +12,8 @@ public struct FolderRestore: Sendable {
     private let name: String
     private let isConfined: Bool
 
+    static var asideSuffix: String { ".before-" + Clock.wallTime.rfc3339.prefix(19).filter(\.isNumber) }
+
     /// - Parameter labels: the snapshot's.
     public init(_ path: String, labels: [String: String]) throws(Failure) {
         guard path == path.plainPath, let last = path.pathNames.last else {
@@ -76,7 +78,7 @@ public struct FolderRestore: Sendable {
     /// - Returns: the new path of the files that were there; nil if there were none.
     public func install(_ staging: String) throws -> String? {
         let download = "\(staging)/\(Restic.dataFolder)"
-        let aside = path + ".before-" + Clock.wallTime.rfc3339.prefix(19).filter(\.isNumber)
+        let aside = path + Self.asideSuffix
         do throws(Errno) {
             // A link in its place would let containers mount any directory of the node.
             let folder = try File.open(download, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)

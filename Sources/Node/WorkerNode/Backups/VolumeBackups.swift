@@ -12,6 +12,7 @@ import Synchronization
 /// Backs up this node's volumes, one at a time, and restores them.
 public final class VolumeBackups: Sendable {
     let tasks: ContainerTasks
+    let binds: BindProbe
     private let worker: Worker
     private let transfers: VolumeTransfers
     private let hostname: String
@@ -44,6 +45,7 @@ public final class VolumeBackups: Sendable {
         runFolder: String, log: Logger
     ) {
         self.tasks = tasks
+        binds = BindProbe(tasks, stateFolder: stateFolder)
         self.worker = worker
         self.transfers = transfers
         self.hostname = hostname
@@ -131,7 +133,8 @@ public final class VolumeBackups: Sendable {
     /// A folder that a service lacks is a fault of its backup. That of a removed service may be deleted.
     private func hasData(for order: BackupOrder) -> Bool {
         if order.isOfFolder {
-            return order.service.value != 0 || (try? BackupFolder.open(order.volume, isConfined: true)) != nil
+            return order.service.value != 0 || !order.isConfined
+                || (try? BackupFolder.open(order.volume, isConfined: true)) != nil
         }
         return (try? volumes.folders.find(order.volume)) != nil && (try? volumes.checkUsable(order.volume)) != nil
     }
@@ -213,8 +216,9 @@ public final class VolumeBackups: Sendable {
     private func neighbors(of name: String) async -> Set<String>? {
         let users = await tasks.freezer.runningContainers(of: [name]).map(\.user)
         if users.isEmpty { return nil }
+        let plain = await tasks.plainMounts()
         let folders = state.withLock { $0.orders }.filter {
-            $0.isOfFolder && tasks.writers(of: $0.volume).contains(where: users.contains)
+            $0.isOfFolder && tasks.writers(of: $0.volume, plain).contains(where: users.contains)
         }
         return Set(users.flatMap { volumes.claims[$0.id]?.claims ?? [] }.map(\.volume)).union(folders.map(\.volume))
     }

@@ -26,6 +26,7 @@ public final class ContainerTasks: Sendable {
     let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
     private let plainContainer: @Sendable (String) async -> Container?
+    let plainMounts: @Sendable () async -> [PlainMounts]
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])
     /// The commands whose start waits for their client.
@@ -63,6 +64,7 @@ public final class ContainerTasks: Sendable {
         log: Logger,
         tell: @escaping @Sendable (ClusterTask, Notice) -> Void = { _, _ in },
         plainContainer: @escaping @Sendable (String) async -> Container? = { _ in nil },
+        plainMounts: @escaping @Sendable () async -> [PlainMounts] = { [] },
         machine: @escaping @Sendable () async throws -> NodeDescription
     ) throws {
         host = ContainerHost(
@@ -79,6 +81,7 @@ public final class ContainerTasks: Sendable {
         self.log = log
         self.tell = tell
         self.plainContainer = plainContainer
+        self.plainMounts = plainMounts
         self.machine = machine
     }
 
@@ -108,7 +111,9 @@ public final class ContainerTasks: Sendable {
     public var volumes: NodeVolumes { host.volumes }
     var runtime: ContainerRuntime { host.runtime }
     var freezer: VolumeFreezer {
-        VolumeFreezer(volumes: volumes, runtime: runtime, writers: writers(of:)) { [self] id in
+        VolumeFreezer(volumes: volumes, runtime: runtime) { [self] path in
+            writers(of: path, await plainMounts())
+        } container: { [self] id in
             if let task = containers.withLock({ $0.values.first { $0.id == id } }) { return task }
             return await plainContainer(id)
         }

@@ -7,8 +7,8 @@ import Primitives
 struct VolumeFreezer: Sendable {
     let volumes: NodeVolumes
     let runtime: ContainerRuntime
-    /// The tasks that can write to a folder of the node.
-    let writers: @Sendable (String) -> [VolumeUser]
+    /// The containers that can write to a folder of the node.
+    let writers: @Sendable (String) async -> [VolumeUser]
     /// Finds a task's or a plain container by its id.
     let container: @Sendable (String) async -> Container?
 
@@ -26,7 +26,8 @@ struct VolumeFreezer: Sendable {
     /// - Parameter names: of volumes, or paths of folders.
     func runningContainers(of names: [String]) async -> [(user: VolumeUser, container: Container)] {
         var found: [(user: VolumeUser, container: Container)] = []
-        let users = names.flatMap { $0.hasPrefix("/") ? writers($0) : volumes.claims.activeUsers(of: $0) }
+        var users: [VolumeUser] = []
+        for name in names { users += name.hasPrefix("/") ? await writers(name) : volumes.claims.activeUsers(of: name) }
         for user in users where !found.contains(where: { $0.user == user }) {
             if let container = await container(user.id), container.startedAt != nil, container.process.isAlive {
                 found.append((user, container))

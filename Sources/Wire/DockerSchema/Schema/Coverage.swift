@@ -4,7 +4,8 @@ extension Docker {
     /// All that the cluster cannot fetch again, and its backups. An extension of Docker's API.
     public struct Coverage: Codable, Hashable, Sendable {
         public struct Item: Codable, Hashable, Sendable {
-            /// `state`, `image`, `files`, `volume`, `folder` for a created bind, or `bind`.
+            /// `state`, `image`, `files`, `volume`, `folder`, `config` for a bind in the state, or `bind` for one
+            /// without a backup.
             public var Kind: String
             public var Name: String
             public var Node: String?
@@ -15,6 +16,8 @@ extension Docker {
             public var SavedAt: String?
             /// Why the kit leaves it out.
             public var Note: String?
+            /// Whether it gets backups, also as a part of the state or of another folder.
+            public var IsCovered: Bool?
             public var Size: UInt64?
             public var PauseMilliseconds: UInt64?
 

@@ -36,6 +36,8 @@ public struct KitFile: Codable, Hashable, Sendable {
 /// The text is JSON and its checksum in base64, between two marks. White space, a mail's quotation marks and all text
 /// outside the marks are ignored.
 extension KitFile {
+    /// The starts by which backups know a kit.
+    public static let beginnings = ["The recovery kit of the cluster ", "-----BEGIN SWARM KIT "]
     private static let version = "1"
     private static let lineLength = 64
     private static let damaged = Failure(.invalidArgument, "the recovery kit is damaged or cut short: use another copy")

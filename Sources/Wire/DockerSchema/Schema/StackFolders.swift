@@ -35,6 +35,8 @@ extension Docker {
 
         public var Records: [Record]
         public var Paths: [Presence]
+        /// A hint for each path that has neither a backup of the recovery kit nor a no.
+        public var Unsaved: [String: String]?
 
         public init(Records: [Record] = [], Paths: [Presence] = []) { (self.Records, self.Paths) = (Records, Paths) }
     }

@@ -90,6 +90,7 @@ import Testing
         "DELETE /swarm/volumes/folders",
         "POST /swarm/volumes/use", "POST /swarm/repositories", "DELETE /swarm/repositories",
         "GET /swarm/coverage", "POST /swarm/coverage/check", "POST /swarm/coverage/backup",
+        "POST /swarm/coverage/include", "POST /swarm/coverage/exclude",
         "POST /swarm/repositories/check", "GET /swarm/backups", "POST /swarm/backups", "POST /swarm/backups/restore",
         "POST /swarm/kit/draft", "POST /swarm/kit", "DELETE /swarm/kit", "POST /swarm/kit/state",
         "POST /swarm/backups/cluster", "POST /swarm/http", "POST /swarm/http/renew", "POST /nodes/n1/update",

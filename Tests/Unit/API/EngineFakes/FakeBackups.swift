@@ -31,6 +31,7 @@ public struct FakeBackups: BackupPort {
 
     public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
     public func saveState() throws -> (snapshot: String, manifest: KitManifest) { throw failure }
+    public func surveyBinds() throws -> (scope: KitScope, faults: [String]) { throw failure }
     public func verify(_ kit: KitFile) throws -> KitManifest { throw failure }
     public func create(_ repository: BackupRepository) throws { throw failure }
     public func standalone(_ repository: BackupRepository) -> BackupRepository? { nil }

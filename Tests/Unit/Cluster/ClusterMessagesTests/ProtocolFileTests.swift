@@ -84,6 +84,9 @@ import Testing
         Checked("TransferOrder", TransferOrder.self), Checked("BackupOrder", BackupOrder.self),
         Checked("NodeBackups", NodeBackups.self), Checked("KitBackup", NodeBackups.Entry.self),
         Checked("BackupEstimate", BackupEstimate.self),
+        Checked("KitScope", KitScope.self), Checked("BindSurvey", BindSurvey.self),
+        Checked("BoundSource", BoundSource.self), Checked("SurveyedContainer", SurveyedContainer.self),
+        Checked("BoundTree", BoundTree.self), Checked("BoundTree.Entry", BoundTree.Entry.self),
         Checked("LostMachine", LostMachine.self), Checked("LostData", LostData.self),
         Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
@@ -170,7 +173,7 @@ import Testing
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
             "OutdatedDoorsRequest", "OutdatedDoorsAnswer", "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
-            "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer", "BackupEstimates",
+            "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer", "BackupEstimates", "BoundTreePiece",
             "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer", "ManagerMoveAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
@@ -185,6 +188,7 @@ import Testing
         }
         try check("BindPropagation", BindPropagation.self)
         try check("BoundFolder.Use", BoundFolder.Use.self)
+        try check("BoundSource.Kind", BoundSource.Kind.self)
         try check("PathState.Content", PathState.Content.self)
         try check("BindRecursion", BindRecursion.self)
         try check("RestartCondition", RestartCondition.self)

@@ -77,6 +77,11 @@ extension EngineAPI {
             }
             return presence
         }
-        return try Reply.json(Docker.StackFolders(Records: records, Paths: presences))
+        var answer = Docker.StackFolders(Records: records, Paths: presences)
+        if query.flag("unsaved"), tables.cluster?.kit != nil, let backups {
+            answer.Unsaved = await BackupRequests(api: self, port: backups, tables: tables, query: query).unsavedData(
+                of: stack)
+        }
+        return try Reply.json(answer)
     }
 }
