@@ -95,7 +95,9 @@ class MissingFiles(MachineCase):
         self.sh(f"mount -t tmpfs share {self.folder}/mounted")
         file = {"services": {name: IDLE | {"volumes": [f"{self.folder}/{name}:/media"]} for name in options}}
         self.deploy(file)
-        self.becomes(lambda: [text.split()[1] for text in self.listed("Problems", "mount-missing")], [f"{self.name}_bare"])
+        self.becomes(
+            lambda: [text.split()[1] for text in self.listed("Problems", "mount-missing")], [f"{self.name}_bare"]
+        )
         self.assertEqual(self.swarmctl("status", must_succeed=False).status, 2)
         self.assertIn("bare is in /etc/fstab, but is not mounted", self.deploy(file, "--strict").output)
         # The new line makes the node measure at once.
@@ -180,7 +182,9 @@ class NoBridgeRules(MachineCase):
 
     def test_the_editions_rule_steps_back_and_a_stated_one_does_not(self) -> None:
         self.execute("gcc", "-shared", "-fPIC", "-o", "nft.so", "-xc", "-", input=NO_BRIDGE_RULES)
-        daemon = self.write("swarmd", f'#!/bin/sh\nLD_PRELOAD={self.folder}/nft.so exec "{self.programs}/swarmd" "$@"\n')
+        daemon = self.write(
+            "swarmd", f'#!/bin/sh\nLD_PRELOAD={self.folder}/nft.so exec "{self.programs}/swarmd" "$@"\n'
+        )
         daemon.chmod(0o755)
         self.restart("--swarmd", str(daemon))
         self.reports("egress-rules")
@@ -189,7 +193,9 @@ class NoBridgeRules(MachineCase):
         self.becomes(self.page, "hello")
         stated = {"x-swarm-edition": 2027, "services": {"app": IDLE | {"x-egress": "no-metadata"}}}
         self.deploy(stated, "--detach", stack="stated")
-        eventually(lambda: self.assertIn("cannot be enforced", self.swarmctl("stack", "ps", "--no-trunc", "stated").text))
+        eventually(
+            lambda: self.assertIn("cannot be enforced", self.swarmctl("stack", "ps", "--no-trunc", "stated").text)
+        )
         self.assertEqual((self.tasks("stated_app"), self.page()), ([], "hello"))
 
 

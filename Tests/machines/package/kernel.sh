@@ -1,17 +1,24 @@
 #!/bin/bash
-# kernel.sh TREE MIRROR FOLDER: gives the Debian that debootstrap has made in TREE the modules of its own kernel.
+# kernel.sh TREE SUITE FOLDER: gives the Debian that debootstrap has made in TREE the modules of its own kernel.
 # FOLDER gets that kernel, and the modules that it needs to mount its disk.
 set -euo pipefail
-tree=$1 mirror=$2 folder=$3
-field() { sed -n "/^Package: $1\$/,/^\$/s/^$2: //p" "$tree"/var/lib/apt/lists/*_Packages | tail -n 1; }
-
-package=$(field linux-image-amd64 Depends | grep -o 'linux-image-[0-9][^ ,]*')
-version=${package#linux-image-}
+tree=$1 suite=$2 folder=$3
 work=$(mktemp -d -p /var/tmp)
 trap 'rm -rf "$work"' EXIT
-curl -fsSL -o "$work/kernel.deb" "$mirror/$(field "$package" Filename)"
-echo "$(field "$package" SHA256)  $work/kernel.deb" | sha256sum --check --quiet
-dpkg-deb -x "$work/kernel.deb" "$work"
+downloads=$work/apt
+. deploy/cross/debian.sh
+
+fail() {
+    echo "kernel.sh: $*" >&2
+    exit 1
+}
+
+archives=$(packages_of "$suite" amd64)
+private_apt "$suite" amd64 download linux-image-amd64
+package=$(dpkg-deb --field "$archives"/linux-image-amd64_*.deb Depends | grep -o 'linux-image-[0-9][^ ,]*')
+version=${package#linux-image-}
+private_apt "$suite" amd64 download "$package"
+unpack "$archives/$package"_*.deb "$work"
 rm -rf "$tree/usr/lib/modules" "$folder"
 mv "$work/usr/lib/modules" "$tree/usr/lib/"
 depmod -b "$tree" "$version"

@@ -110,7 +110,7 @@ if [ "$suite" = bookworm ]; then
     cp -r $kernel/lib/modules $work/tree/usr/lib/
 else
     kernel=$work/tree/boot/own
-    [ -e $kernel/vmlinux ] || Tests/machines/package/kernel.sh $work/tree "$mirror" $kernel ||
+    [ -e $kernel/vmlinux ] || Tests/machines/package/kernel.sh $work/tree "$suite" $kernel ||
         fail "cannot get the kernel of $suite"
 fi
 # The checks run its stages themselves.
