@@ -87,7 +87,13 @@ struct ProxyConfiguration: Sendable {
 
     /// Each thread gets its own copy of a script. HAProxy 2.6 does not lock a shared one for filters, and cannot run both
     /// kinds for one request.
-    mutating func load(_ name: String, _ script: String) { add("lua-load-per-thread \(file(name, [script]))") }
+    mutating func load(_ name: String, _ script: String) {
+        if !files.keys.contains(where: { $0.hasSuffix(".lua") }) {
+            // This is their default, but these versions warn unless it is stated before the first script.
+            add(".if version_atleast(3.2)\ntune.lua.bool-sample-conversion pre-3.1-bug\n.endif")
+        }
+        add("lua-load-per-thread \(file(name, [script]))")
+    }
 
     /// Any text as one argument in which HAProxy expands neither variables nor samples.
     func literal(_ text: String) -> String { word(text).replacing("\\x25", with: "%%") }
@@ -117,8 +123,6 @@ struct ProxyConfiguration: Sendable {
             ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
             """)
-        // This is their default, but these versions warn unless it is stated before the first script.
-        add(".if version_atleast(3.2)\ntune.lua.bool-sample-conversion pre-3.1-bug\n.endif")
         if plan.door.isEntry {
             load("hold.lua", Self.holdScript)
             loadEndingsScript()

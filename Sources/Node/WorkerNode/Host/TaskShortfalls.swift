@@ -54,8 +54,8 @@ public struct TaskShortfalls: Sendable {
             let users = Shortfall(
                 .userNamespace,
                 reason: (try? File.readText("\(folder)/\(refusalFile)")) ?? "the first line of its log says why",
-                remedy: "Remove that cause, or accept it with userns_mode: host. Mounts need a file system that "
-                    + "maps owners, such as ext4, XFS, Btrfs or ZFS 2.2.", service: task.serviceID)
+                remedy: "Remove that cause, or accept it with userns_mode: host. If it is a file system, use one "
+                    + "that maps owners, such as ext4, XFS, Btrfs or ZFS 2.2.", service: task.serviceID)
             if users.weakens(task.spec), !File.exists("\(folder)/\(LaunchConfiguration.idMapFile)") {
                 own.append(users)
             }
