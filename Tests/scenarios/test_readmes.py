@@ -27,7 +27,7 @@ class ReadmeCase(LabCase):
         self.becomes(lambda: all(self.tasks(f"{stack or self.name}_{key}") for key in services), True)
 
     def deployer(self, *words: object, **options: Any) -> Result:
-        return self.execute(*self.command_of(self.name, "swarmctl", *words), **options)
+        return self.execute(*self.command_of("ann", "swarmctl", *words), **options)
 
 
 class NamesOfContainers(ReadmeCase):
@@ -57,9 +57,11 @@ class NamesOfContainers(ReadmeCase):
 
     def test_other_meanings_come_first_and_two_holders_are_listed(self) -> None:
         other = f"{self.name}x"
-        self.begin({"a": service(container_name="twice"), "b": service(container_name="keyed")})
+        self.begin({"a": service(container_name="twice"), "b": service(who="name", container_name="keyed")})
         self.begin({"keyed": service(who="key", container_name="twice")}, stack=other)
-        self.becomes(lambda: self.who("keyed", "swarmctl"), "key")
+        self.becomes(lambda: self.swarmctl("exec", "keyed", "cat", "/tmp/who", cwd="/").text, "key")
+        # In a stack's folder, the keys of other stacks do not count.
+        self.becomes(lambda: self.who("keyed", "swarmctl"), "name")
         for client in CLIENTS:
             self.fails_with(f"{self.name}_a.1, {other}_keyed.1", self.client, client, "exec", "twice", "true")
         self.docker("run", "--detach", "--init", "--name=twice", IMAGE, *service(who="plain")["command"])
@@ -77,7 +79,7 @@ class NamesOfContainers(ReadmeCase):
         self.assertNotIn("PreviousSpec", self.bed.get(f"/services/{self.name}_db"))
 
     def test_a_deployer_neither_takes_nor_sees_the_names_of_others(self) -> None:
-        self.bed.enrol(self.name, "--deploy", self.name)
+        self.bed.enrol("ann", "--deploy", self.name)
         self.swarmctl("stack", "allow", self.name, "--image", IMAGE)
         admins = {"a": service(who="admin", container_name="vault"), "b": service(container_name="hidden")}
         self.begin(admins, stack=f"x{self.name}")
@@ -174,7 +176,7 @@ class StackRuns(ReadmeCase):
         self.assertEqual(self.swarmctl("exec", f"{self.name}_web", "cat", "/data/config").text, "generated")
 
     def test_a_deployer_runs_only_what_it_could_deploy(self) -> None:
-        self.bed.enrol(self.name, "--deploy", self.name)
+        self.bed.enrol("ann", "--deploy", self.name)
         self.swarmctl("stack", "allow", self.name, "--image", IMAGE)
         file = {"services": {"web": service()}}
         self.assertEqual(self.deployer(*self.words(file, "web", "echo", "ran"), input="").text, "ran")

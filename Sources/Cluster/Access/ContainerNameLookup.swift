@@ -11,7 +11,9 @@ public enum ContainerNameLookup: Sendable {
     /// Only a deployer's service has the name. It must not receive the dump that a script pipes into that name.
     case untrusted(Service)
 
-    public init(_ name: String, for caller: Caller, in tables: ClusterTables) {
+    /// - Parameter yieldsToKeys: whether another service's key in its compose file counts as a name. Before 0.8.0,
+    ///   swarmctl tries a key only if the daemon finds no container.
+    public init(_ name: String, for caller: Caller, yieldsToKeys: Bool, in tables: ClusterTables) {
         func isVisible(_ service: Service) -> Bool {
             guard let stack = service.spec.stack, caller.rights.sight(of: stack) != .nothing else { return false }
             return tables.stack(named: stack)?.source?.previewOf.isEmpty ?? true
@@ -31,11 +33,11 @@ public enum ContainerNameLookup: Sendable {
             self = holders.min { $0.spec.name < $1.spec.name }.map(Self.untrusted) ?? .unknown
             return
         }
-        // Before 0.8.0, swarmctl tries a service's key only if the daemon finds no container.
         let all = tables.services.sorted.filter { service in
             let spec = service.spec
             return trusted.contains(service.id) || spec.name == name && caller.rights.sight(of: spec.stack) != .nothing
-                || spec.name == "\(spec.stack ?? "")_\(name)" && isVisible(service) && isTrusted(service)
+                || yieldsToKeys && spec.name == "\(spec.stack ?? "")_\(name)" && isVisible(service)
+                    && isTrusted(service)
         }
         self = all.count == 1 ? .service(all[0]) : .ambiguous(all.sorted { $0.spec.name < $1.spec.name })
     }

@@ -17,14 +17,15 @@ enum ContainerNameMeaning {
 }
 
 extension EngineAPI {
-    /// - Parameter isWanted: false if the client tries the name's other meanings first.
+    /// - Parameter header: the value of `Docker.containerNamesHeader`.
     /// - Returns: nil if the name is no `container_name`, or that of a container too.
     /// - Throws: ``Failure`` `notFound`, after which clients look for other objects, with the name to use instead.
-    func meaning(ofContainerName name: String, for action: String, isWanted: Bool) async throws -> ContainerNameMeaning?
+    func meaning(ofContainerName name: String, for action: String, header: String?) async throws
+        -> ContainerNameMeaning?
     {
         let takesName = ContainerNameMeaning.actions.contains(action)
-        guard isWanted || !takesName, !isForwarded, let tables = await cluster.appliedTables() else { return nil }
-        let lookup = ContainerNameLookup(name, for: caller, in: tables)
+        guard header != "0" || !takesName, !isForwarded, let tables = await cluster.appliedTables() else { return nil }
+        let lookup = ContainerNameLookup(name, for: caller, yieldsToKeys: header == nil, in: tables)
         if case .unknown = lookup { return nil }
         if let own = try? await containers.container(name),
             own.name == name || !own.id.hasPrefix(name) || name.count >= ContainerNameMeaning.shortestID

@@ -133,8 +133,8 @@ final class RemoteRequests: ChannelDuplexHandler {
             case .builder(let id): try await api.place(ofBuilder: id, port)
             }
         if place == nil, case .container(let name) = target.subject {
-            let isWanted = head.headers.first(name: Docker.containerNamesHeader) != "0"
-            switch try await api.meaning(ofContainerName: name, for: target.action, isWanted: isWanted) {
+            let header = head.headers.first(name: Docker.containerNamesHeader)
+            switch try await api.meaning(ofContainerName: name, for: target.action, header: header) {
             case .container(let id)?:
                 uri = target.uri(naming: id)
                 place = await port.place(of: id)
