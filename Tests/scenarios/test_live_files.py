@@ -31,6 +31,17 @@ class LiveFiles(FolderCase):
         self.assertEqual(self.inside("echo 2 | tee -a /data/f /old/f >/app.db && cat /all/db/f"), "1\n2")
         self.assertNotIn("Updating", self.deploy(stack(db=[*mounts, "./site:/site"]), "--ship-files").output)
 
+    def test_a_laptop_ships_no_text_that_a_task_has_written(self) -> None:
+        for name in ("acme.json", "app.conf", "laptop/acme.json", "laptop/app.conf"):
+            self.write(name, "{}")
+        file = stack(db=["./acme.json:/acme.json", "./app.conf:/app.conf"])
+        file["services"]["db"]["deploy"]["placement"] = {"constraints": ["node.role==worker"]}
+        self.deploy(file)
+        self.inside("echo key >/acme.json")
+        self.assertIn("./acme.json is not shipped", self.laptop(file | {"x-ship-files": True}).stderr)
+        self.assertEqual(self.kinds(), {"/acme.json": "bind", "/app.conf": "image"})
+        self.assertEqual(self.inside("touch /acme.json && cat /acme.json"), "key")
+
     @slow
     def test_data_stays_for_a_laptop_and_after_a_removal(self) -> None:
         for name in ("data/f", "laptop/data/f"):

@@ -1,8 +1,10 @@
+import AsyncHTTPClient
 import ClusterModel
 package import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import NIOHTTP1
 import Primitives
 package import SwarmClient
 
@@ -96,8 +98,10 @@ extension StackDeployment {
         var hints: [ComposeWarning] = []
         // A commit that would replace data is held instead.
         if plan.shipsFiles, plan.checkout == nil, !folders.sources.isEmpty {
-            let used = try await writtenPaths(folders)
-            let texts = used.isEmpty ? [] : try await unwrittenTexts(folders)
+            let tasks = try await tasksWithBinds(folders)
+            // The managers' records lack some paths, such as those in `/etc`.
+            let used = Set(folders.holders.keys).union(tasks.flatMap(\.writableBinds).map(\.dataSource))
+            let texts = used.isEmpty ? [] : try await unwrittenTexts(folders, tasks)
             hints = folders.keepLiveBinds(in: &plan, used: used, textFiles: texts)
         }
         hints += folders.chooseVolumes(in: &plan)
@@ -108,31 +112,44 @@ extension StackDeployment {
         plan.labelGroups()
     }
 
-    /// The paths that the stack's tasks have bound for writing. The managers' records lack some, such as those in `/etc`.
-    private func writtenPaths(_ folders: DataFolders) async throws -> Set<String> {
+    private func tasksWithBinds(_ folders: DataFolders) async throws -> [Docker.Task] {
         let names = folders.running.filter { $0.value.contains { $0.boundPath != nil } }.keys.sorted()
-        var paths = Set(folders.holders.keys)
-        if names.isEmpty { return paths }
+        if names.isEmpty { return [] }
         let filters = try EngineClient.filters(names.map { ("service", $0) })
-        for task in try await engine.get(["tasks"], filters, as: [Docker.Task].self)
-        where task.Status.State == "running" {
-            let mounts = task.Spec.ContainerSpec?.Mounts ?? []
-            paths.formUnion(mounts.filter { $0.mountType == "bind" && $0.ReadOnly != true }.map(\.dataSource))
-        }
-        return paths
+        return try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { $0.Status.State == "running" }
     }
 
-    /// The text files among the sources, except those of a node that have changed since the stack's creation.
-    private func unwrittenTexts(_ folders: DataFolders) async throws -> Set<String> {
-        let texts = Set(folders.sources.keys.filter(DataFolders.isText))
-        if texts.isEmpty || folders.isRemote { return texts }
+    /// The text files among the sources that are known to be unchanged on the nodes since the stack's creation.
+    private func unwrittenTexts(_ folders: DataFolders, _ tasks: [Docker.Task]) async throws -> Set<String> {
+        let texts = folders.sources.keys.filter(DataFolders.isText)
+        if texts.isEmpty { return [] }
         let services = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(plan.name)]), as: [Docker.Service].self)
         guard let creation = services.compactMap({ Timestamp(rfc3339: $0.CreatedAt) }).min() else { return [] }
-        return texts.filter { path in
+        var isOld: [String: Bool] = [:]
+        for path in texts where !folders.isRemote {
             var status = stat()
-            return stat(path, &status) == 0 && Duration(status.st_mtim) <= creation - Timestamp.zero
+            isOld[path] = stat(path, &status) == 0 && Duration(status.st_mtim) <= creation - Timestamp.zero
         }
+        for task in tasks {
+            let name = services.first { $0.ID == task.ServiceID }?.Spec.Name
+            for bind in servicePlan(name ?? "")?.relativeBinds ?? [] where texts.contains(bind.path) {
+                guard isOld[bind.path] != false, plan.ships(bind),
+                    task.writableBinds.contains(where: { $0.dataTarget == bind.target })
+                else { continue }
+                isOld[bind.path] = await modification(of: bind.target, in: task).map { $0 <= creation } ?? false
+            }
+        }
+        return Set(texts.filter { isOld[$0] == true })
+    }
+
+    /// - Returns: nil if the task's node does not tell.
+    private func modification(of path: String, in task: Docker.Task) async -> Timestamp? {
+        guard let answer = try? await engine.answer("HEAD", ["containers", task.ID, "archive"], [("path", path)]),
+            let bytes = answer.headers.first(name: "X-Docker-Container-Path-Stat").flatMap(DockerJSON.bytes(base64:)),
+            let status = try? DockerJSON.decode(Docker.PathStatus.self, answer: bytes)
+        else { return nil }
+        return Timestamp(rfc3339: status.mtime)
     }
 
     /// Names the folders that were created since ``placeFolders()``, and the new ones that a recovery kit lacks.
@@ -152,5 +169,11 @@ extension StackDeployment {
         } catch let failure as CommandFailure where !mayCreate && [403, 404].contains(failure.httpStatus) {
             // Older managers have neither records nor a kit.
         } catch { engine.output.warning("cannot list the stack's folders: \(error)") }
+    }
+}
+
+extension Docker.Task {
+    fileprivate var writableBinds: [Docker.Mount] {
+        (Spec.ContainerSpec?.Mounts ?? []).filter { $0.mountType == "bind" && $0.ReadOnly != true }
     }
 }
