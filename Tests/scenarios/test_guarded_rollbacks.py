@@ -75,6 +75,25 @@ class GuardedRollbacks(RollbackCase):
         self.assertEqual(self.page("/format"), "1")
 
     @slow
+    def test_renamed_database_keeps_its_image_and_gets_its_former_name(self) -> None:
+        self.assertIn("_db keeps its new version", self.renaming(tag=2))
+        self.assertEqual(self.versions(), {"db": "2", "web": "1"})
+        ask = ("exec", f"{self.name}_web.1", "wget", "-qO-", "http://store/format")
+        self.becomes(lambda: self.swarmctl(*ask, must_succeed=False).text, "2")
+
+    @slow
+    def test_renamed_database_with_the_same_image_returns(self) -> None:
+        self.assertIn("it is at revision 1 again", self.renaming(tag=1))
+
+    def renaming(self, tag: int) -> str:
+        mounts = ["data:/data", "data:/var/lib/mysql"]
+        self.deploy(self.file(1, TOLERANT, volumes=mounts))
+        file = self.file(2, TOLERANT, volumes=mounts, image=f"{self.name}:{tag}")
+        file["services"]["db"] = file["services"].pop("store")
+        file["services"]["web"]["depends_on"] = ["db"]
+        return self.failure(file, "--prune")
+
+    @slow
     def test_database_keeps_its_image_although_its_check_fails(self) -> None:
         check = {"test": "[ $$V = 1 ]", "interval": "2s", "start_period": "3s"}
         output = self.upgrade(TOLERANT, volumes=["data:/data", "data:/var/lib/mysql"], healthcheck=check)

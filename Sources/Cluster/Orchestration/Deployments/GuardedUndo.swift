@@ -85,6 +85,12 @@ struct GuardedUndo {
 
     private func target(_ name: String) -> ServiceSpec? { targets.first { $0.name == name } }
 
+    /// The removed service whose data a new one has taken over.
+    private func renamed(to spec: ServiceSpec) -> ServiceSpec? {
+        guard target(spec.name) == nil, !spec.mode.isJob else { return nil }
+        return targets.first { tables.service(named: $0.name) == nil && !$0.task.stores(sharedWith: spec.task).isEmpty }
+    }
+
     /// Whether the data meets an image that has not run on it. No later service gets the anonymous volumes of a new one.
     private func hasNewImage(_ service: Service) -> Bool {
         let task = service.spec.task
@@ -108,6 +114,9 @@ struct GuardedUndo {
             {
                 return set(.waiting, change.name)
             }
+            if hasNewImage(service), let former = renamed(to: service.spec), data.hasUpgradedDatabase(of: former) {
+                return keep(service, former)
+            }
             if let former = target(change.name), former.mode.kind == service.spec.mode.kind, !former.mode.isJob {
                 if data.hasUpgradedDatabase(of: former), !isMutant("DATABASE_DOWNGRADED") {
                     return keep(service, former)
@@ -118,15 +127,20 @@ struct GuardedUndo {
         due.insert(change.name)
     }
 
-    /// The whole spec stays, because a new image may need its new settings. Its clients return to their former networks.
+    /// The whole spec stays, because a new image may need its new settings. Its clients return to their former networks,
+    /// and to its former name.
     private mutating func keep(_ service: Service, _ former: ServiceSpec) {
         var spec = service.spec
         let own = spec.task.networks.map(\.network)
         let lost = former.task.networks.filter {
             !own.contains($0.network) && tables.networks[$0.network]?.isRemoved == false
         }
-        if !lost.isEmpty, spec.task.hasInterfaces {
-            spec.task.networks += lost
+        for (index, network) in spec.task.networks.enumerated() where former.name != spec.name {
+            let aliases = former.task.networks.filter { $0.network == network.network }.flatMap(\.aliases)
+            spec.task.networks[index].aliases += aliases.filter { !network.aliases.contains($0) }
+        }
+        if spec.task.hasInterfaces { spec.task.networks += lost }
+        if spec != service.spec {
             (record, forward) = (stored, ServiceUpdates.updated(service, to: spec, now: now))
         }
         set(.kept, spec.name)

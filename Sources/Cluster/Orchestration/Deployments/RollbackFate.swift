@@ -55,15 +55,18 @@ extension StoredDeployment {
     public func partialRollback(in tables: ClusterTables) -> String? {
         guard isRolledBack else { return nil }
         let waiting = isFinished ? [] : names(.waiting)
-        var lines = names(.kept).map {
+        let removed = names(.kept).filter { name in changes.contains { $0.name == name && $0.fingerprint == nil } }
+        var lines = names(.kept).filter { !removed.contains($0) }.map {
             "\($0) keeps its new version: the database has run on its new image, and the former one could damage its data."
         }
         lines += names(.forwarded).map {
             "\($0) is at its new version again: the former one failed, perhaps because the data is already converted."
         }
         if !lines.isEmpty {
-            lines.append("Keep the new version of \(keptServices.joined(separator: ", ")) in your files.")
+            let names = keptServices.filter { !removed.contains($0) }
+            lines.append("Keep the new version of \(names.joined(separator: ", ")) in your files.")
         }
+        lines += removed.map { "\($0) stays removed, because another service has taken its place." }
         lines += waiting.map { name in
             guard let spec = tables.service(named: name)?.spec else {
                 return "\(name) returns once the service that has taken its place is removed."
