@@ -131,6 +131,19 @@ final class VolumeContent: Sendable {
         }
     }
 
+    /// Whether a volume has an owner, and the image offers only the same empty folder as last time. An entry point may
+    /// have set that owner, and its task still has to save there when it stops.
+    @inline(never) private static func keepsOwner(_ filling: VolumeFilling, source: Int32, target: Int32) throws -> Bool
+    {
+        var (offered, present) = (stat(), stat())
+        guard let marker = filling.endMarker, try TreeCopy.names(in: source).isEmpty else { return false }
+        guard fstat(source, &offered) == 0, fstat(target, &present) == 0 else { throw Errno.current }
+        let (record, offer) = (marker + "-owner", "\(offered.st_uid):\(offered.st_gid):\(offered.st_mode)")
+        if File.exists(record), try File.readText(record) == offer { return present.st_uid != 0 }
+        try File.replace(record, with: Array(offer.utf8), isDurable: false)
+        return false
+    }
+
     /// Kept out of the loop above: a descriptor assigned inside two nested `do` blocks there hangs the compiler (Swift
     /// 6.3, fixing stack nesting).
     private static func copy(_ filling: VolumeFilling, from image: borrowing AnchoredFolder) throws {
@@ -143,7 +156,9 @@ final class VolumeContent: Sendable {
         }
         let target = try filling.open()
         try File.replace(filling.marker, with: [])
-        try TreeCopy.copyContent(of: source, to: target)
+        if try !keepsOwner(filling, source: source.number, target: target.number) {
+            try TreeCopy.copyContent(of: source, to: target)
+        }
         // In this order: without either marker, the files would count as written.
         if let endMarker = filling.endMarker { try VolumeWrites.mark(endMarker) }
         try File.remove(filling.marker)
