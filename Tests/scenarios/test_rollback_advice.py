@@ -5,6 +5,8 @@ import subprocess
 
 from test_guarded_rollbacks import TOLERANT, RollbackCase
 
+from harness import slow
+
 CAUTION = "_store may convert its data"
 
 
@@ -44,3 +46,29 @@ class RollbackAdvice(RollbackCase):
         image = self.file(2, TOLERANT)["services"]["store"]["image"]
         change = ["--no-resolve-image", "--timeout=3s", "--image", image, "--env-add", "V=2", f"{self.name}_store"]
         self.assertIn(CAUTION, self.swarmctl("service", "update", *change, must_succeed=False).stderr)
+
+    @slow
+    def test_interrupted_update_warns(self) -> None:
+        self.write("hold", "")
+        self.deploy(self.file(1, TOLERANT))
+        image = self.file(2, TOLERANT)["services"]["store"]["image"]
+        change = ["--no-resolve-image", "--image", image, "--env-add", "V=2", f"{self.name}_store"]
+        client = self.spawn(self.command("swarmctl", "service", "update", *change))
+        next(line for line in client.stdout if "_store: " in str(line))
+        client.send_signal(signal.SIGINT)
+        self.assertIn(CAUTION, str(client.communicate(timeout=120)))
+
+    @slow
+    def test_status_warns_only_of_a_new_image(self) -> None:
+        self.deploy(self.file(1, f"[ $$V = 1 ] || exit 1; {TOLERANT}"))
+        self.file(2, TOLERANT)
+        for tag, purpose in ((1, "Return to the former version"), (2, "may convert its data")):
+            change = ["--no-resolve-image", f"--image={self.name}:{tag}", "--env-add=V=2", f"{self.name}_store"]
+            self.swarmctl("service", "update", *change, must_succeed=False)
+            self.assertRegex(self.swarmctl("status", must_succeed=False).stdout, f"{purpose}.*rollback {self.name}_")
+
+    @slow
+    def test_deployment_is_not_advised_again_after_a_rollback(self) -> None:
+        client = self.stalled()
+        self.swarmctl("service", "rollback", "--detach", f"{self.name}_store")
+        self.assertIn("That was a rollback", str(client.communicate(timeout=120)))

@@ -98,6 +98,7 @@ extension StackSource {
         } else if let returnRevision, returnRevision > 0 {
             message +=
                 "\nThe stack may be deployed in part: `swarmctl stack rollback --to \(returnRevision) STACK` undoes that."
+                + " If a new image has converted a service's data, a rollback could damage it: deploy again instead."
         }
         run.fault = SourceFault(cause, message, since: now)
         if case .reported(let report) = outcome {

@@ -64,6 +64,9 @@ extension ProblemSurvey {
         var gaps: [ReplicaGap] = []
         for replica in replicas {
             let (gap, crashes) = (gap(in: replica, of: service), replica.crashLoop(at: now))
+            if gap == nil, let first = crashes.last, hasPassedDeployment(replica.current, of: service, after: first) {
+                continue
+            }
             if !crashes.isEmpty, gap?.lostNode == nil { loops.append(crashes) } else if let gap { gaps.append(gap) }
         }
         var memory = memoryKills(of: service, replicas)
@@ -76,6 +79,15 @@ extension ProblemSurvey {
         loop?.cause = cause(of: loops.compactMap(\.first))
         missing?.cause = loss(explaining: gaps) ?? cause(of: gaps.map(\.task))
         return [update, memory, loop, missing].compactMap { $0 }
+    }
+
+    /// Whether a deployment has seen the crashes end, as when a program exits until its database is up.
+    private func hasPassedDeployment(_ task: ClusterTask, of service: Service, after crash: ClusterTask) -> Bool {
+        guard task.status.state == .running, let stack = service.spec.stack else { return false }
+        return tables.deployments(ofStack: stack).contains { deployment in
+            deployment.phase == .succeeded && deployment.meta.createdAt <= crash.meta.createdAt
+                && task.dueAt <= deployment.since && deployment.changes.contains { $0.name == service.spec.name }
+        }
     }
 
     private func loss(explaining gaps: [ReplicaGap]) -> Problem.Identity? {
@@ -355,7 +367,13 @@ extension Service {
         Docker.Remedy("See its tasks", "swarmctl", "service", "ps", "--no-trunc", spec.name)
     }
     fileprivate var rollbackRemedy: Docker.Remedy {
-        Docker.Remedy("Return to the former version", "swarmctl", "service", "rollback", spec.name)
+        let former = (previousSpec ?? spec).task
+        let sharesData = spec.task.container.hasUnnamedDatabase || !former.stores(sharedWith: spec.task).isEmpty
+        let purpose =
+            sharesData && former.container.image != spec.task.container.image
+            ? "Its new image may convert its data, which a rollback could damage. If it has not, go back"
+            : "Return to the former version"
+        return Docker.Remedy(purpose, "swarmctl", "service", "rollback", spec.name)
     }
     var logRemedy: Docker.Remedy {
         Docker.Remedy("Read its log", "swarmctl", "service", "logs", "--tail", "20", spec.name)

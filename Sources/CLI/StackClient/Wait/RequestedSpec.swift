@@ -1,4 +1,5 @@
 import ClusterModel
+import Deploying
 package import DockerSchema
 package import SwarmClient
 
@@ -101,8 +102,9 @@ package struct ReplacedSpecs {
             return "\(service.Spec.Name ?? service.ID) was changed by another command meanwhile: "
                 + changes.map(\.replacement).joined(separator: ", ")
         }
-        var failure = CommandFailure(
-            (lines.sorted() + ["To ask for it again, repeat the command"]).joined(separator: "\n"), status: .notReached)
+        let isRolledBack = services.contains { $0.service.UpdateStatus?.State?.hasPrefix("rollback") == true }
+        let remedy = DeploymentMachine.remedy(afterRollback: isRolledBack)
+        var failure = CommandFailure((lines.sorted() + [remedy]).joined(separator: "\n"), status: .notReached)
         failure.isOvertaken = true
         return failure
     }

@@ -1,5 +1,5 @@
 import Compose
-import DockerSchema
+package import DockerSchema
 package import SwarmClient
 
 /// The last line of a failed change, with the command that returns to what worked. Pure.
@@ -41,6 +41,14 @@ enum WayBack {
         if upgraded.isEmpty { return nil }
         return "The new image of \(upgraded.joined(separator: ", ")) may convert its data, which a rollback could "
             + "damage. Let it finish its start"
+    }
+}
+
+extension Docker.Service {
+    /// The ``WayBack/caution(about:)`` for a return to its previous spec.
+    package var rollbackCaution: String? {
+        guard let former = PreviousSpec else { return nil }
+        return WayBack.caution(about: VolumeSuccession(of: "", from: [self], to: [former]).changedImages)
     }
 }
 

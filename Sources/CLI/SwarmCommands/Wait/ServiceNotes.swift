@@ -7,7 +7,7 @@ final class ServiceNotes: Sendable {
         /// The daemon has not answered.
         case sent
         /// `progress` summarizes the tasks: `3 running, 1 of 3 updated`. It is nil before the first poll.
-        case made(progress: String?)
+        case made(progress: String?, caution: String? = nil)
     }
 
     let service: String
@@ -27,9 +27,9 @@ final class ServiceNotes: Sendable {
         case .notBegun: "interrupted: service \(service) was not changed"
         case .sent:
             "interrupted: service \(service) may have been changed; `swarmctl service inspect --pretty \(service)` shows what it is"
-        case .made(let progress):
+        case .made(let progress, let caution):
             "interrupted: the cluster goes on with the \(change) of service \(service)"
-                + (progress.map { ": " + $0 } ?? "")
+                + (progress.map { ": " + $0 } ?? "") + (caution.map { "\n\($0)." } ?? "")
                 + "\n`swarmctl service ps \(service)` shows how far it is. Nothing is undone automatically: "
                 + "`swarmctl service rollback \(service)` goes back"
         }

@@ -95,7 +95,7 @@ struct ServiceWait {
             let facts = progress.facts
             watch?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
-            notes?.reach(.made(progress: progress.summary))
+            notes?.reach(.made(progress: progress.summary, caution: poll.service.rollbackCaution))
             printer.show(
                 "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
             switch progress.verdict {

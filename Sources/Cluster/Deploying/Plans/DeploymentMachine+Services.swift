@@ -25,7 +25,9 @@ extension DeploymentMachine {
         }
         guard let facts = seen.facts else { return .decided(.observeTasks) }
         if case let replaced = seen.replaced(), !replaced.isEmpty {
-            return .decided(overtaken(replaced.joined(separator: ", "), "", at: seen.now))
+            let rollbacks: [UpdateState?] = [.rollbackStarted, .rollbackPaused, .rollbackCompleted]
+            let isUndone = replaced.contains { rollbacks.contains(facts($0)?.update?.state) }
+            return .decided(overtaken(replaced.joined(separator: ", "), "", at: seen.now, byRollback: isUndone))
         }
         let waited = own.awaitsSince.map(seen.time(since:)) ?? .zero
         var wait: String?
@@ -95,8 +97,15 @@ extension DeploymentMachine {
         return .decided(.record(event))
     }
 
-    private func overtaken(_ names: String, _ how: String, at now: Duration) -> Directive {
-        let message = "\(names) was changed by another command meanwhile\(how)\nTo ask for it again, repeat the command"
+    /// The last line for a change that another command has replaced.
+    public static func remedy(afterRollback: Bool) -> String {
+        afterRollback
+            ? "That was a rollback: correct the new version before you try it again"
+            : "To ask for it again, repeat the command"
+    }
+
+    private func overtaken(_ names: String, _ how: String, at now: Duration, byRollback: Bool = false) -> Directive {
+        let message = "\(names) was changed by another command meanwhile\(how)\n" + Self.remedy(afterRollback: byRollback)
         return .record(DeploymentEvent(.failed, "", at: now, .superseded, message))
     }
 
