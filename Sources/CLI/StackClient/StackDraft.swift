@@ -90,7 +90,11 @@ package struct StackText: Codable, Hashable {
             }
             specs[String(spec.name.dropFirst(stack.count + 1))] = spec
         }
-        compose = StackWriter.text(of: stack, services: specs, procedures: procedures, networks: objects.networks)
+        let written = StackWriter.text(of: stack, services: specs, procedures: procedures, networks: objects.networks)
+        compose = written.text
+        if let fault = written.fault {
+            notes.append("All services have x-swarm-defaults: false, because the text has an error: \(fault.message)")
+        }
     }
 
     /// Notes what a deployment of the unchanged text would change.

@@ -17,19 +17,24 @@ public struct StackWriter {
     /// - Parameters:
     ///   - services: specs by their key in the file.
     ///   - networks: all networks of the cluster.
+    /// - Returns: also the reader's error, if the text cannot be checked against the edition.
     public static func text(
         of stack: String, services: [String: ServiceSpec], procedures: [ServiceProcedure] = [],
         networks: [Docker.Network]
-    ) -> String {
+    ) -> (text: String, fault: ComposeError?) {
+        var fault: ComposeError?
         func text(_ specs: [String: ServiceSpec], _ edition: Edition?, exempt: Set<String> = []) -> String {
             write(stack, specs, procedures, networks, edition, exempt: exempt)
         }
         func read(_ text: String) -> [ServicePlan] {
             let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
-            return (try? ComposeLoader.load(standalone: file, stack: stack).services) ?? []
+            do throws(ComposeError) { return try ComposeLoader.load(standalone: file, stack: stack).services } catch {
+                fault = error
+                return []
+            }
         }
         let plain = text(services, nil)
-        guard let edition = procedures.compactMap({ Edition(rawValue: $0.edition) }).first else { return plain }
+        guard let edition = procedures.compactMap({ Edition(rawValue: $0.edition) }).first else { return (plain, nil) }
         // As a stated label, it would untie the service from a volume that an edit adds.
         var specs = services
         for (key, spec) in services where spec.hasDefaultRebalance {
@@ -39,7 +44,7 @@ public struct StackWriter {
         let same = zip(read(plain), read(text(specs, edition))).filter { $0.0.spec == $0.1.spec }.map { $0.0.key }
         let exempt = Set(services.keys).subtracting(same)
         for key in exempt { specs[key] = services[key] }
-        return text(specs, edition, exempt: exempt)
+        return (text(specs, edition, exempt: exempt), fault)
     }
 
     private static func write(
