@@ -95,6 +95,7 @@ public struct ComposeLoader: Sendable {
         plan.storedSecrets = clearText.stored
         let used = reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines)
         plan.usedStoredNames = used.intersection(stored.keys)
+        plan.namedVariables = reader.diagnostics.namedVariables.union(reader.diagnostics.variablesInLines)
         plan.warnings += hintsOnStoredVariables(used: used, at: Place(file: files[0].name))
         if plan.name == folderName { plan.folder = namingFolder }
         plan.nearMisses = try NearMissSearch(

@@ -114,6 +114,8 @@ struct Diagnostics {
     var untrustedVariables: [String: String] = [:]
     /// The variables that the compose files may use, in any profile. Empty unless the stack has stored ones.
     var mentionedVariables: Set<String> = []
+    /// See ``StackPlan/namedVariables``.
+    var namedVariables: Set<String> = []
     /// See ``StackPlan/unsetInLines``.
     var unsetInLines: [Place: [String]] = [:]
     /// The lines of env files that use an unset variable, by the variable that they set.

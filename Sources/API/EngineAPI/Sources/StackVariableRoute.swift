@@ -44,6 +44,10 @@ enum StackVariableRoute: SubjectRoute {
                     change, byAdministrator: api.caller.isAdministrator, in: tables, now: api.cluster.now())
                 list = record.variableList(in: tables)
                 list.Next = step
+                // A commit that has failed may be waiting for the variable.
+                if record.source?.attempt == nil, let inputs = record.source?.deployed?.inputs?.unsetVariables {
+                    list.Unused = change.Values?.keys.sorted().filter { NamedVariables.lacks($0, in: inputs) }
+                }
                 guard step == .push else { return }
                 record.source = record.source?.settled(in: tables, now: api.cluster.now())
                 // A deployer starts no deployment with an administrator's rights.

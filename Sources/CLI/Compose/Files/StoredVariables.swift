@@ -105,6 +105,20 @@ extension Element {
         throw ComposeError.untrusted(name, in: path.isEmpty ? "the stack" : path.joined(separator: "."), at: place)
     }
 
+    /// Like ``mentionedVariables``, but without any text that may be a value.
+    func namedVariables(below key: String) -> [String] {
+        let takesNames = key == "environment" || key == "args"
+        switch content {
+        case .null: return []
+        case .scalar(let scalar):
+            if let written = scalar.written ?? scalar.writtenInList { return Element.variableNames(in: written) }
+            return takesNames && !scalar.text.contains("=") ? [scalar.text] : []
+        case .list(let items): return items.flatMap { $0.namedVariables(below: key) }
+        case .map(let entries):
+            return entries.flatMap { takesNames && $0.value.isNull ? [$0.key] : $0.value.namedVariables(below: $0.key) }
+        }
+    }
+
     /// The names of the variables that it may take, by interpolation or by a name without a value.
     var mentionedVariables: Set<String> {
         switch content {

@@ -39,10 +39,15 @@ extension EngineClient {
     ) async throws -> [String] {
         let change = StackVariableChange(Values: values, Remove: removed)
         let list: StackVariableList = try await newer { try await post(["stacks", name, "variables"], [], change) }
-        let overridden = list.Overridden.filter { values[$0] != nil }.map {
+        var notes = list.Overridden.filter { values[$0] != nil }.map {
             "Commits keep the value that `git follow` has for \($0), until an administrator removes it there"
         }
-        guard let next = list.Next else { return ["The variables of stack \(name) are unchanged"] + overridden }
+        if let unused = list.Unused, let first = unused.first {
+            notes.append(
+                "No service gets \(unused.joined(separator: ", ")): name each variable in the compose file, as in "
+                    + "`environment: [\(first)]`")
+        }
+        guard let next = list.Next else { return ["The variables of stack \(name) are unchanged"] + notes }
         var lines: [String] = []
         if !values.isEmpty { lines.append("Stored \(values.keys.sorted().joined(separator: ", ")) for stack \(name)") }
         if !removed.isEmpty { lines.append("Removed \(removed.sorted().joined(separator: ", ")) from stack \(name)") }
@@ -54,6 +59,6 @@ extension EngineClient {
             case .push: "To deploy the change, run `git push` again; it needs no new commit"
             case .deploy: "To deploy the change, run `swarmctl stack deploy \(name)` with the stack's compose files"
             }
-        return lines + overridden + [step]
+        return lines + notes + [step]
     }
 }

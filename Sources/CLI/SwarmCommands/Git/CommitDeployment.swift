@@ -128,6 +128,10 @@ struct CommitDeployment {
         report.UnsetVariables = CommitLosses.inputs(
             of: plan, dotEnv: Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys }))
         report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
+        // The service of a Dockerfile gets all stored variables.
+        if !files.isEmpty {
+            report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: CommitLimits.inputBytes)
+        }
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest,
             !review.hidden.contains(where: holds), await isCurrent(review),
             try await !redeploys(review)

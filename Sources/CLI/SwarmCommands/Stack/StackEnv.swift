@@ -87,7 +87,7 @@ struct StackEnvSet: EngineCommand {
     }
 
     private static func value(of key: String, in path: String) throws -> String {
-        guard var text = String(validating: try ComposeOptions.file(path).bytes, as: UTF8.self) else {
+        guard var text = FileText.decoded(try ComposeOptions.file(path).bytes) else {
             throw CommandFailure("the value of \(key) is not UTF-8 text: store it with `swarmctl secret create`")
         }
         if text.last?.isNewline == true, !text.dropLast().contains(where: \.isNewline) { text.removeLast() }

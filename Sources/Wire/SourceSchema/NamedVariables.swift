@@ -1,0 +1,21 @@
+/// Lists the variables that a commit's compose files name, among its ``CommitReport/UnsetVariables``. Older versions
+/// store these entries as they are, and ignore them.
+public enum NamedVariables {
+    private static let mark = "names "
+
+    /// The last entry tells that the list is complete, because the managers store a limited number.
+    public static func entries(of names: Set<String>, bytes limit: Int) -> [String] {
+        var entries: [String] = []
+        for word in names.sorted().map({ $0 + " " }) {
+            if (entries.last?.utf8.count ?? limit) + word.utf8.count > limit { entries.append(mark) }
+            entries[entries.count - 1] += word
+        }
+        return entries + [mark]
+    }
+
+    /// Whether the commit is known not to use a variable. The compose reader itself obeys those with its prefixes.
+    public static func lacks(_ name: String, in inputs: [String]) -> Bool {
+        inputs.contains(mark) && !name.hasPrefix("COMPOSE_") && !name.hasPrefix("SWARM_")
+            && !inputs.contains { $0.hasPrefix(mark) && $0.split(separator: " ").dropFirst().contains(name[...]) }
+    }
+}
