@@ -99,7 +99,8 @@ extension StoredPayload {
     static func create(_ buffer: ByteBuffer, by api: EngineAPI) async throws -> BriefAnswer {
         let body = try NewPayload(json: Array(buffer: buffer))
         try ObjectName.check(body.name, kind: kind)
-        guard !body.data.isEmpty, body.data.count <= byteLimit else {
+        // Compose allows empty files. Outside of stacks, empty input usually comes from a command that has failed.
+        guard !body.data.isEmpty || body.labels[ClusterTask.stackLabel] != nil, body.data.count <= byteLimit else {
             throw Failure(
                 .invalidArgument,
                 "Data: a \(kind) must be larger than 0 and at most \(byteLimit) bytes, not \(body.data.count)")

@@ -138,6 +138,7 @@ extension EngineAPI {
             givers: try exchange.query.all("portsFrom").map { try Lookup.service($0, in: tables).id })
         let writers = WriterDeclaration(exchange)
         (write.areWritersReviewed, write.volumeGivers) = (writers.isReviewed, writers.givers)
+        warnings += Advice.warnings(aboutNewSettingsOf: spec, in: tables)
         warnings += try check(spec, try write.ports.applied(for: spec, to: tables, now: now))
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
         warnings += Advice.warnings(aboutShortfallsFor: spec, in: tables)

@@ -10,6 +10,8 @@ package struct Advice: Hashable, Sendable {
     /// The names are part of the API and of stored dismissals.
     enum Kind: String, Sendable {
         case localRepository = "local-repository"
+        case localSocket = "local-socket"
+        case mailClients = "mail-clients"
         case noFailover = "no-failover"
         case nodeShortfall = "node-shortfall"
         case taskShortfall = "task-shortfall"

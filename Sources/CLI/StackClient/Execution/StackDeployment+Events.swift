@@ -65,7 +65,11 @@ extension StackDeployment {
         var warnings = event.kind == .written ? run.warnings.removeValue(forKey: name) ?? [] : []
         warnings += event.virtualIPWarnings.map { DaemonWarning(.noVirtualIP, $0) }
         warnings = wait.relevant(warnings).filter { $0.cause != .volumeRenamed || !policy.overrides.newVolumes }
-        for warning in serviceWarnings.add(warnings, of: name) + event.warnings { engine.output.warning(warning) }
+        // The compose reader has named these, with their lines.
+        let told: [String] = servicePlan(name)?.spec.task.logDriver?.ignoredOptions.map(\.text) ?? []
+        for warning in serviceWarnings.add(warnings, of: name) + event.warnings where !told.contains(warning) {
+            engine.output.warning(warning)
+        }
         for line in event.lines { say(line) }
         guard let step = run.step(name) else { return }
         if event.kind == .removed { objects.services.removeAll { $0.Spec.Name == name } }

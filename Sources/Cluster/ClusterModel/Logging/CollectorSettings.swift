@@ -118,11 +118,12 @@ public struct GELFSettings: Hashable, Sendable {
         switch parsed {
         case .udp:
             let kind = options.text("gelf-compression-type") ?? "gzip"
-            guard ["gzip", "none"].contains(kind) else {
+            if kind == "zlib" { options.ignore("gelf-compression-type", "gzip takes the place of zlib") }
+            guard ["gzip", "zlib", "none"].contains(kind) else {
                 throw options.fault("gelf-compression-type", kind, "gzip or none")
             }
             let level = try options.number("gelf-compression-level", -1...9) ?? 1
-            if kind == "gzip", level != 0 { compressionLevel = level < 0 ? 6 : level }
+            if kind != "none", level != 0 { compressionLevel = level < 0 ? 6 : level }
         case .tcp:
             // Accepted but ignored: sending is retried indefinitely, because the lines are buffered in the node's log
             // file.
@@ -161,8 +162,7 @@ public struct FluentdSettings: Hashable, Sendable {
             "fluentd-retry-wait", "fluentd-async-reconnect-interval", "fluentd-write-timeout", "fluentd-read-timeout",
         ] { _ = options.text(name) }
         if try options.flag("fluentd-request-ack") == true {
-            throw LogDriver.Fault(
-                option: "fluentd-request-ack", "the log option fluentd-request-ack is not supported: say false")
+            options.ignore("fluentd-request-ack", "the collector is not asked to confirm lines")
         }
     }
 }

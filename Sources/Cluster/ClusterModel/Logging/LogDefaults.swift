@@ -10,7 +10,7 @@ public struct LogDefaults: Hashable, Sendable {
     /// - Throws: ``LogDriver/Fault`` for a setting that would have no effect.
     public init(driver name: String?, options: [String: String]) throws(LogDriver.Fault) {
         configured = LogDriver(name: name ?? LogDriver.standard, options: options)
-        if let fault = configured.fault { throw fault }
+        if let fault = configured.fault ?? configured.ignoredOptions.first { throw fault }
     }
 
     public var driverName: String { configured.name }

@@ -15,7 +15,9 @@ extension LogDriver {
         }
     }
 
-    /// Nil if all settings take effect. Among several unknown options, the first in alphabetical order is reported.
+    public var ignoredOptions: [Fault] { LogSettings(stored: self).ignored }
+
+    /// Nil if the settings are accepted. Among several unknown options, the first in alphabetical order is reported.
     public var fault: Fault? {
         do throws(Fault) {
             _ = try LogSettings(self)

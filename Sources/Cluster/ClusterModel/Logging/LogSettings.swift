@@ -19,9 +19,11 @@ public struct LogSettings: Hashable, Sendable {
     public var destination: Destination
     public var rotation: LogRotation
     public var attributes: LogAttributes
+    /// The options that Docker accepts, and that change nothing here.
+    public private(set) var ignored: [LogDriver.Fault] = []
 
     /// - Parameter driver: nil means ``LogDriver/standard``.
-    /// - Throws: ``LogDriver/Fault`` for a setting that would have no effect.
+    /// - Throws: ``LogDriver/Fault`` for an invalid or unknown setting.
     public init(_ driver: LogDriver?) throws(LogDriver.Fault) {
         let driver = driver ?? LogDriver(name: LogDriver.standard)
         var options = LogOptionReader(driver)
@@ -36,7 +38,8 @@ public struct LogSettings: Hashable, Sendable {
             destination = .nowhere
             rotation = .bounded
             attributes = LogAttributes()
-            try options.finish()
+            for name in driver.options.keys.sorted() { options.ignore(name, "the driver none keeps no lines") }
+            ignored = options.ignored
             return
         case "syslog": (destination, rotation) = try (.syslog(SyslogSettings(&options)), options.cache())
         case "gelf": (destination, rotation) = try (.gelf(GELFSettings(&options)), options.cache())
@@ -50,6 +53,7 @@ public struct LogSettings: Hashable, Sendable {
         attributes = try LogAttributes(&options)
         try options.delivery()
         try options.finish()
+        ignored = options.ignored
     }
 
     /// Falls back to the local file for an invalid driver, because older versions stored drivers that they did not
@@ -69,8 +73,13 @@ public struct LogSettings: Hashable, Sendable {
 struct LogOptionReader {
     let driver: LogDriver
     private var known: Set<String> = []
+    private(set) var ignored: [LogDriver.Fault] = []
 
     init(_ driver: LogDriver) { self.driver = driver }
+
+    mutating func ignore(_ name: String, _ reason: String) {
+        ignored.append(LogDriver.Fault(option: name, "the log option \(name) is not applied: \(reason)"))
+    }
 
     mutating func text(_ name: String) -> String? {
         known.insert(name)
@@ -110,12 +119,11 @@ struct LogOptionReader {
         let name = prefix + "max-size"
         // In Docker, -1 means unlimited.
         let size = text(name) == "-1" ? 0 : try size(name)
-        let files = try number(prefix + "max-file", 1...Int(ModelLimits.logFiles))
-        if try flag(prefix.isEmpty ? "compress" : "cache-compress") == true {
-            let name = prefix.isEmpty ? "compress" : "cache-compress"
-            throw LogDriver.Fault(
-                option: name, "the log option \(name) is not supported: rotated files are kept as they are; say false")
-        }
+        let most = Int(ModelLimits.logFiles)
+        let isTooMany = Int(text(prefix + "max-file") ?? "") ?? 0 > most
+        if isTooMany { ignore(prefix + "max-file", "\(most) files are kept, which is the limit") }
+        let files = isTooMany ? most : try number(prefix + "max-file", 1...most)
+        if try flag(prefix + "compress") == true { ignore(prefix + "compress", "rotated files stay uncompressed") }
         return LogRotation(
             maximumBytes: size ?? usual.maximumBytes, maximumFiles: files.map { UInt32($0) } ?? usual.maximumFiles)
     }
@@ -123,10 +131,7 @@ struct LogOptionReader {
     /// The rotation of the local file that buffers lines for a collector.
     mutating func cache() throws(LogDriver.Fault) -> LogRotation {
         if try flag("cache-disabled") == true {
-            throw LogDriver.Fault(
-                option: "cache-disabled",
-                "the log option cache-disabled is not supported: lines are sent from the node's file; cache-max-size and "
-                    + "cache-max-file bound it")
+            ignore("cache-disabled", "lines are sent from the node's file, which cache-max-size and cache-max-file bound")
         }
         return try rotation(.bounded, "cache-")
     }
@@ -150,7 +155,6 @@ struct LogOptionReader {
         let others = known.sorted().joined(separator: ", ")
         throw LogDriver.Fault(
             option: name,
-            "the log option \"\(name)\" is not supported by \(driver.name)"
-                + (others.isEmpty ? ", which takes none" : ": \(others) are"))
+            "the log option \"\(name)\" is not supported by \(driver.name): \(others) are")
     }
 }

@@ -173,7 +173,7 @@ struct ContainerFileAdapter: ContainerFilePort {
 
     /// Returns nil for an in-memory mount and for a removed image: an exited task does not keep its images in use.
     private func source(of mount: ContainerMount, _ task: TaskSpec?) async -> ContainerTree.Mount.Source? {
-        if mount.source.isEmpty { return nil }
+        if mount.source.isEmpty || DockerFolder.isAbsent(mount.source) { return nil }
         if mount.kind == "bind", let task,
             !ConfinedBind.followsLinks(in: mount.source, isReadOnly: mount.isReadOnly, of: task)
         {

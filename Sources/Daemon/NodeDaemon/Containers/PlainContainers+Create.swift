@@ -106,7 +106,7 @@ extension PlainContainers {
                 !File.exists(maker.sockets.source(ofBind: path))
             else { continue }
             let advice = maker.volumes.advice(onMissingBind: maker.sockets.source(ofBind: path)).map { ": \($0)" }
-            guard createsSource else {
+            guard createsSource || DockerFolder.isAbsent(path) else {
                 throw Failure(
                     .invalidArgument,
                     "invalid mount config for type \"bind\": bind source path does not exist: \(path)\(advice ?? "")")
@@ -119,7 +119,7 @@ extension PlainContainers {
         // The volumes are now populated from the image. They are mounted again at start.
         await maker.volumes.unmount(for: container.id)
         try maker.runtime.check(configuration)
-        var warnings = emptyBinds
+        var warnings = emptyBinds + (LogDriver(definition)?.ignoredOptions ?? []).map(\.text)
         let users = task.spec.container.userNamespace
         if let obstacle = task.spec.container.userNamespaceObstacle(
             isInHostNetwork: configuration.namespaces.network == .host)

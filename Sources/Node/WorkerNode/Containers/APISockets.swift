@@ -1,3 +1,4 @@
+public import ClusterModel
 import LinuxSystem
 import Primitives
 
@@ -37,4 +38,9 @@ public struct APISockets: Sendable {
         guard !isConfined, wanted.starts(with: root), !File.exists(Self.dockerVolumes) else { return path }
         return wanted.dropFirst(root.count).reduce(volumes) { "\($0)/\($1)" }
     }
+}
+
+extension DockerFolder {
+    /// Whether a bind of the path gets an empty folder on this node.
+    public static func isAbsent(_ path: String) -> Bool { isOne(path) && !File.exists(path) }
 }

@@ -153,6 +153,8 @@ public struct ContainerPlan: Sendable {
         _ mount: ClusterModel.Mount, _ volumes: NodeVolumes, _ folders: [String: String]
     ) throws -> LaunchMount {
         switch mount.source {
+        case .bind(let path, _, false) where DockerFolder.isAbsent(path):
+            return LaunchMount(.tmpfs(sizeBytes: 0, mode: 0o755), target: mount.target, isReadOnly: true)
         case .bind(let wanted, let propagation, let createsSource):
             let path = sockets.source(ofBind: wanted, isConfined: task.spec.isConfined)
             let followsLinks = ConfinedBind.followsLinks(in: wanted, isReadOnly: mount.readOnly, of: task.spec)

@@ -50,6 +50,7 @@ final class FolderProbe: Sendable {
             try SystemThread.start(name: "paths") { [self] in
                 var state = Self.state(of: sockets.source(ofBind: path), disks)
                 state.path = path
+                if DockerFolder.isAbsent(path) { state.content = .empty }
                 findings.states.withLock { [state] in $0[path] = state }
                 busy.withLock { _ = $0.remove(path) }
             }

@@ -28,7 +28,7 @@ extension ContainerTasks {
             for device in spec.container.host.devices { _ = try HostDevices.found(device) }
             var missing: [(path: String, target: String)] = []
             for mount in spec.container.mounts {
-                guard case .bind(let path, _, false) = mount.source,
+                guard case .bind(let path, _, false) = mount.source, !DockerFolder.isOne(path),
                     !File.exists(sockets.source(ofBind: path, isConfined: spec.isConfined))
                 else { continue }
                 guard task.createdFolders.contains(where: { $0.pathNames.starts(with: path.pathNames) }) else {

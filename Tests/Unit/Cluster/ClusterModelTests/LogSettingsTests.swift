@@ -10,6 +10,7 @@ import Testing
         ("json-file", ["max-size": "10m", "max-file": "3", "labels": "a,b", "tag": "{{ .Name }}/{{.ID}}"]),
         ("local", ["mode": "non-blocking", "max-buffer-size": "4m"]), ("none", [:]),
         ("journald", ["env-regex": "^SITE"]),
+        ("none", ["max-size": "1m"]),
         (
             "syslog",
             ["syslog-address": "tcp+tls://logs.example:6514", "syslog-format": "rfc5424", "syslog-facility": "local3"]
@@ -36,7 +37,6 @@ import Testing
             "\"gelf-compression-type\" is not supported"
         ),
         ("syslog", ["syslog-facility": "24"], "is not a facility"),
-        ("none", ["max-size": "1m"], "which takes none"),
         ("json-file", ["tag": "{{.Nome}}"], "{{.Nome}}"),
         ("json-file", ["labels-regex": "("], "is not a regular expression"),
         ("awslogs", [:], "\"awslogs\" is not supported"),

@@ -500,12 +500,9 @@ import Testing
         (["max-size": "10m", "max-file": "3"], ""),
         (["max-size": "ten"], "the log option max-size \"ten\" is not a size such as 10m"),
         (["max-file": "0"], "the log option max-file \"0\" is not a number from 1 to 100"),
-        (
-            ["tag": "a", "compress": "true"],
-            "the log option compress is not supported: rotated files are kept as they are; say false"
-        ),
+        (["tag": "a", "compress": "true"], ""),
     ])
-    func aLogOptionWithoutEffectIsRefused(options: [String: String], fault: String) throws {
+    func anInvalidLogOptionIsRefused(options: [String: String], fault: String) throws {
         let text = try message { $0.task.logDriver = LogDriver(name: "json-file", options: options) }
         #expect(text == (fault.isEmpty ? "" : "TaskTemplate.LogDriver: \(fault)"))
     }
