@@ -69,8 +69,8 @@ class Case:
 # Most of a seed's services have settings that limit what the manual promises, such as `disconnect`. These have none.
 PLAIN_CASES = [
     Case.parse("single:volume,port,route,constraint,no-backup"),
-    Case.parse("replicated:volume-options,port,healthcheck,constraint"),
-    Case.parse("replicated-job:schedule,environment"),
+    Case.parse("replicated:volume-options,port,healthcheck,constraint,expose"),
+    Case.parse("replicated-job:schedule,environment,no-defaults"),
 ]
 
 
@@ -89,6 +89,8 @@ def all_pairs(seed: int, limit: int | None = None) -> list[Case]:
     names = [name for name in SETTINGS if name not in unavailable() and Trait.SCHEDULED not in SETTINGS[name].traits]
     # So has the label that matters only with a recovery kit, which the matrix does not make.
     names.remove("no-backup")
+    # So have the keys that leave a lone service's spec as it is.
+    names = [name for name in names if name not in ("expose", "no-defaults")]
     smallest = [
         case for mode in Mode for pair in itertools.combinations_with_replacement(names, 2)
         if (case := Case.of(mode, set(pair))).is_valid]
