@@ -98,6 +98,10 @@ CONFINEMENT = [
             excludes="cap-drop seccomp-profile hidden-paths"),
     Setting("userns", "swarm.userns", {"userns_mode": "auto"}, probe=("xargs </proc/self/uid_map", r"0 \d+ 1048576"),
             excludes="privileged start-hook stop-hook device-rule pid-host uts-host host-network sidecar"),
+    Setting("no-defaults", "", {"x-swarm-defaults": False}, top={"x-swarm-edition": 2027},
+            probe=("xargs </proc/self/uid_map", r"0 0 \d+"), needs="schedule", excludes="userns"),
+    # Only a migration waits for these ports. Nothing listens at this one, which must delay no operation.
+    Setting("expose", "swarm.stack.expose", {"expose": ["5432"]}),
     Setting("unconfined", "SystemCalls.all", {"security_opt": ["seccomp=unconfined"]}, probe=("status Seccomp", "0"),
             group="seccomp"),
     # Tests/machines/apparmor has the profiles' effects.

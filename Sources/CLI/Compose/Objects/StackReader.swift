@@ -288,12 +288,32 @@ extension StackReader {
             var plan = PayloadPlan(name: object.key, source: .external, place: object.keyPlace)
             do throws(ComposeError) {
                 plan = try readPayload(object, kind: kind)
-            } catch { try miss(error) }
+            } catch {
+                try diagnostics.budget.checkTime(at: object.keyPlace)
+                if !isPartial, isDispensable(object) {
+                    diagnostics.warn("\(error.message); it is left out, because no service uses it", at: error.place)
+                    continue
+                }
+                try miss(error)
+            }
             switch kind {
             case .secret: secrets[object.key] = plan
             case .config: configs[object.key] = plan
             }
         }
+    }
+
+    /// Whether a secret or config lacks its file or variable, and no service needs it, as with an inactive profile.
+    /// Other stacks may use one with a `name`.
+    private func isDispensable(_ object: Field) -> Bool {
+        guard let services = project.root["services"], object["name"] == nil, !services.element.has(text: object.key)
+        else { return false }
+        if let name = object["environment"]?.element.text { return environment(at: object.place)[name] == nil }
+        guard let file = object["file"] else { return false }
+        do { _ = try loader.readFile(absolutePath(file.text(), of: file)) } catch {
+            return error as? UnreadableFile == .isMissing
+        }
+        return false
     }
 
     private mutating func readPayload(_ object: Field, kind: PayloadKind) throws(ComposeError) -> PayloadPlan {
@@ -324,9 +344,10 @@ extension StackReader {
                 "\(object.path) has no content: write file, environment, content or external: true",
                 at: object.keyPlace)
         }
-        guard !data.isEmpty, data.count <= kind.limitBytes else {
+        if data.isEmpty { diagnostics.warn("\(object.path) is empty", at: object.keyPlace, cause: .hint) }
+        guard data.count <= kind.limitBytes else {
             throw ComposeError(
-                "\(object.path) has \(data.count) bytes: a \(kind.rawValue) has 1 to \(kind.limitBytes)",
+                "\(object.path) has \(data.count) bytes: a \(kind.rawValue) has at most \(kind.limitBytes)",
                 at: object.keyPlace)
         }
         let isVersioned = try givenName(object) == nil
@@ -489,7 +510,7 @@ extension StackReader {
             return
         }
         spec.subnet = subnet
-        for other in try item.members() where !other.element.isNull {
+        for other in try item.members() where !other.isNullOrEmpty {
             switch other.key {
             case "subnet": break
             case "gateway": spec.gateway = try address(other, in: subnet)

@@ -48,7 +48,11 @@ enum PortNotation {
             text.removeFirst()
         }
         var parts = text.split(separator: ":", omittingEmptySubsequences: false)
-        if parts.count == 3, address == nil { address = String(parts.removeFirst()) }
+        if parts.count >= 3, address == nil {
+            let host = parts.dropLast(2).joined(separator: ":")
+            guard parts.count == 3 || IPv6Address(host) != nil else { throw malformed() }
+            (address, parts) = (host, Array(parts.suffix(2)))
+        }
         guard let last = parts.popLast(), parts.count <= 1, address == nil || parts.count == 1 else {
             throw malformed()
         }
@@ -92,7 +96,7 @@ enum PortNotation {
         guard let target = item["target"] else { throw item.error("has no target") }
         var port = PortConfig(targetPort: try target.integer(in: 1...UInt16.max))
         var published: ClosedRange<UInt16> = 0...0
-        for field in try item.members() where !field.element.isNull {
+        for field in try item.members() where !field.isNullOrEmpty {
             switch field.key {
             case "published": published = try publishedPorts(field)
             case "protocol":

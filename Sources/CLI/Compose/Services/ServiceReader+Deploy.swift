@@ -26,7 +26,7 @@ extension ServiceReader {
         if let field = deploy["replicas"], !field.element.isNull {
             replicas = try field.integer(in: 0...UInt64(Int64.max))
         }
-        guard let field = deploy["mode"], !field.element.isNull else {
+        guard let field = deploy["mode"], !field.isNullOrEmpty else {
             spec.mode = .replicated(replicas ?? 1)
             return
         }
@@ -38,11 +38,7 @@ extension ServiceReader {
         case .replicated: spec.mode = .replicated(replicas ?? 1)
         case .replicatedJob: spec.mode = .replicatedJob(completions: replicas ?? 1, concurrent: replicas ?? 1)
         case .global, .globalJob:
-            guard replicas == nil else {
-                throw ComposeError(
-                    "\(deploy.path).replicas can only be used with mode replicated or replicated-job",
-                    at: deploy["replicas"]?.place ?? field.place)
-            }
+            if let count = deploy.written("replicas") { ignore(count, because: "a global service has a task on each node") }
             spec.mode = kind == .global ? .global : .globalJob
         }
     }
@@ -135,11 +131,12 @@ extension ServiceReader {
 
     private mutating func restartPolicy(of policy: Field) throws(ComposeError) -> RestartPolicy {
         var result = RestartPolicy()
-        for field in try policy.members() where !field.element.isNull {
+        for field in try policy.members() where !field.isNullOrEmpty {
             switch field.key {
             case "condition":
                 result.condition = try field.choice([
-                    "none": RestartCondition.none, "on-failure": .onFailure, "any": .any,
+                    "none": RestartCondition.none, "on-failure": .onFailure, "any": .any, "no": RestartCondition.none,
+                    "always": .any, "unless-stopped": .any,
                 ])
             case "delay": result.delay = try field.duration()
             case "max_attempts": result.maxAttempts = try field.integer(in: 0...UInt64(Int64.max))
@@ -152,7 +149,7 @@ extension ServiceReader {
 
     private mutating func updateConfig(_ config: Field) throws(ComposeError) -> UpdateConfig {
         var result = UpdateConfig()
-        for field in try config.members() where !field.element.isNull {
+        for field in try config.members() where !field.isNullOrEmpty {
             switch field.key {
             case "parallelism": result.parallelism = try field.integer(in: 0...UInt64(Int64.max))
             case "delay": result.delay = try field.duration()

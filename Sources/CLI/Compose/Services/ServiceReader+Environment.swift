@@ -161,7 +161,7 @@ extension ServiceReader {
         let outcome = try stack.open(file, isVariables: true, choice: decrypts, at: path.place)
         // `stack config` keeps the setting, so that a deployment of its output decrypts the file.
         if case .kept = outcome { stack.diagnostics.unreadFiles.insert("\(service.path).\(key)") }
-        guard let text = FileText.decoded(outcome.file?.bytes ?? file.bytes) else {
+        guard let text = FileText.decoded(envFile: outcome.file?.bytes ?? file.bytes) else {
             throw path.error("names \(file.name), which is not UTF-8 text")
         }
         return (file.name, text, outcome.file)

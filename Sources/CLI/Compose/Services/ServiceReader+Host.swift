@@ -255,6 +255,8 @@ extension ServiceReader {
         var limits: [BlockLimit] = []
         for field in try config.members() where !field.isNullOrEmpty {
             if field.key == "weight" {
+                // Zero is Docker's value for none.
+                if field.element.text == "0" { continue }
                 spec.task.container.host.blockWeight = try field.integer(in: 10...UInt32(1000))
                 continue
             }

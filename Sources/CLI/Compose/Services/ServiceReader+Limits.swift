@@ -13,7 +13,7 @@ extension ServiceReader {
             spec.task.limits.nanoCPUs = try field.nanoCPUs()
         }
         if let field = try written("mem_limit", unless: limits?["memory"]) {
-            spec.task.limits.memoryBytes = try field.bytes()
+            spec.task.limits.memoryBytes = field.element.text == "-1" ? 0 : try field.bytes()
         }
         if let field = try written("mem_reservation", unless: reservations?["memory"]) {
             spec.task.reservations.memoryBytes = try field.bytes()
@@ -30,6 +30,12 @@ extension ServiceReader {
             case .global, .globalJob:
                 ignore(field, because: "\(service.path).deploy.mode says how many tasks there are")
             }
+        }
+        if let field = reservations?["cpus"], spec.task.limits.nanoCPUs > 0,
+            spec.task.reservations.nanoCPUs > spec.task.limits.nanoCPUs
+        {
+            stack.diagnostics.warn("\(field.path) is lowered to the CPU limit", at: field.keyPlace)
+            spec.task.reservations.nanoCPUs = spec.task.limits.nanoCPUs
         }
         try readProcessorTime()
     }
@@ -86,6 +92,7 @@ extension ServiceReader {
             return nil
         }
         let billionths = try count.integer(in: 0...Int64(UInt16.max)) * 1_000_000_000
-        return try billionths / 100 * (percent?.integer(in: 1...100) ?? 100)
+        let share = try percent?.integer(in: 0...Int64(100)) ?? 0
+        return billionths / 100 * (share == 0 ? 100 : share)
     }
 }

@@ -6,9 +6,12 @@ extension ServiceReader {
         var found: [String: Mount] = [:]
         for item in try list.items() {
             let mount = item.element.isMap ? try longMount(item) : try shortMount(item)
-            // The same mount twice is one mount.
+            // As in Compose, the last mount at a path counts.
             if let other = found.updateValue(mount, forKey: mount.target), other != mount {
-                throw item.error("uses \(mount.target), where another mount already is")
+                stack.diagnostics.warn("\(item.path) replaces an earlier mount at \(mount.target)", at: item.place)
+                relativeBinds[mount.target] = nil
+                shortBinds.remove(mount.target)
+                unsavedTargets.remove(mount.target)
             }
             try noteIfRelative(mount, item)
             if item.declinesBackups || stack.unsavedVolumes.contains(mount.folderName ?? "") {
@@ -136,6 +139,7 @@ extension ServiceReader {
 
     private mutating func readOption(_ option: Field, into mount: inout Mount) throws(ComposeError) {
         switch (option.key, mount.source) {
+        case ("propagation", .bind) where option.isNullOrEmpty: break
         case ("propagation", .bind(let path, _, let creates)):
             let text = try option.text()
             guard let propagation = Self.propagation(text) else {
@@ -219,7 +223,7 @@ extension ServiceReader {
     /// The mounts of `tmpfs`: `PATH[:size=64M,mode=1777]`.
     mutating func temporaryMounts(_ field: Field) throws(ComposeError) -> [Mount] {
         var mounts: [String: Mount] = [:]
-        for item in try field.itemsOrSelf() {
+        for item in try field.itemsOrSelf() where item.element.text != "" {
             let parts = try item.nonEmptyText().split(separator: ":", maxSplits: 1).map(String.init)
             var options = TemporaryOptions()
             for option in parts.dropFirst().flatMap({ $0.split(separator: ",") }).map(String.init)

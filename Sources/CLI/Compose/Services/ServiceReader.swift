@@ -73,8 +73,7 @@ struct ServiceReader {
             setsMonitor = try monitor.duration() != .zero
         }
         let containerName = try containerName()
-        // As in Docker's stacks, no value of this key is an error.
-        let exposed: [String] = (try? service["expose"]?.texts()) ?? []
+        let exposed = exposedPorts()
         return ServicePlan(
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
@@ -93,10 +92,15 @@ struct ServiceReader {
         }
     }
 
+    /// With `build`, an empty name counts as absent.
+    private var statedImage: Field? {
+        service.written("image").flatMap { $0.isNullOrEmpty && service.written("build") != nil ? nil : $0 }
+    }
+
     private mutating func readImage() throws(ComposeError) {
         // Rejects a service that is a string, as with `image:web`.
         _ = try service.members()
-        guard let image = service.written("image") else {
+        guard let image = statedImage else {
             if service.written("build") != nil {
                 spec.task.container.image = builtImageName
                 return
@@ -150,7 +154,7 @@ struct ServiceReader {
         case "healthcheck": spec.task.container.healthcheck = try healthcheck(field)
         case "build":
             build = try readBuild(field)
-            build?.isDue = service.written("image") == nil || service.written("pull_policy")?.element.text == "build"
+            build?.isDue = statedImage == nil || service.written("pull_policy")?.element.text == "build"
         case "pull_policy": looksUpImage = try readPullPolicy(field)
         // Read by `readServiceLimits`, together with `deploy`.
         case "scale", "cpus", "cpu_count", "cpu_percent", "mem_limit", "mem_reservation", "pids_limit", "cpu_period",
@@ -203,15 +207,19 @@ struct ServiceReader {
         var driver = LogDriver(name: "json-file")
         for field in try logging.members() {
             switch field.key {
-            case "driver": if !field.element.isNull { driver.name = try field.nonEmptyText() }
+            case "driver": if !field.isNullOrEmpty { driver.name = try field.nonEmptyText() }
             case "options": driver.options = try field.labels()
             default: stack.diagnostics.unsupported(field)
             }
         }
         guard try !logging.members().isEmpty else { return }
         spec.task.logDriver = driver
-        guard let fault = driver.fault else { return }
         let options = logging["options"]
+        for ignored in driver.ignoredOptions {
+            let field = options?[ignored.option ?? ""] ?? logging
+            stack.diagnostics.warn("\(logging.path): \(ignored.text)", at: field.keyPlace)
+        }
+        guard let fault = driver.fault else { return }
         let field = fault.option.map { options?[$0] ?? options ?? logging } ?? logging["driver"] ?? logging
         stack.diagnostics.note(
             ComposeError("\(field.path): \(fault.text)", at: field.place), inLogDriverOf: spec.name)
@@ -237,16 +245,18 @@ struct ServiceReader {
         return try check.members().isEmpty ? nil : result
     }
 
-    private func healthTest(_ field: Field) throws(ComposeError) -> [String] {
+    private mutating func healthTest(_ field: Field) throws(ComposeError) -> [String] {
         if case .scalar = field.element.content { return ["CMD-SHELL", try field.text()] }
         let words = try field.texts()
         guard let first = words.first else { return [] }
         guard ["NONE", "CMD", "CMD-SHELL"].contains(first) else {
             throw field.error("must begin with NONE, CMD or CMD-SHELL, not \"\(first)\"")
         }
-        guard (first == "NONE") == (words.count == 1) else {
-            throw field.error(first == "NONE" ? "has words after NONE" : "has no command after \(first)")
+        if first == "NONE" {
+            if words.count > 1 { stack.diagnostics.warn("\(field.path): the words after NONE are ignored", at: field.place) }
+            return [first]
         }
+        guard words.count > 1 else { throw field.error("has no command after \(first)") }
         return words
     }
 }
@@ -273,7 +283,7 @@ extension ServiceReader {
             let use = source.place == item.place && source.path == item.path ? initial : try fileUse(item, initial)
             // The same file twice is one file.
             if let other = uses.updateValue(use, forKey: use.target), other != use {
-                throw item.error("uses \(use.target), where another file already is")
+                stack.diagnostics.warn("\(item.path) replaces an earlier file at \(use.target)", at: item.place)
             }
         }
         return uses.values.sorted { ($0.name, $0.target) < ($1.name, $1.target) }
@@ -281,7 +291,7 @@ extension ServiceReader {
 
     private mutating func fileUse(_ item: Field, _ initial: FileUse) throws(ComposeError) -> FileUse {
         var use = initial
-        for field in try item.members() where !field.element.isNull {
+        for field in try item.members() where !field.isNullOrEmpty {
             switch field.key {
             case "source": break
             case "target": use.target = try field.nonEmptyText()

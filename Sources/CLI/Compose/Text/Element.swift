@@ -79,6 +79,15 @@ struct Element: Hashable, Sendable {
         if case .scalar(let scalar) = content { scalar.text } else { nil }
     }
 
+    /// Whether any value inside is this text.
+    func has(text wanted: String) -> Bool {
+        switch content {
+        case .null, .scalar: text == wanted
+        case .list(let items): items.contains { $0.has(text: wanted) }
+        case .map(let entries): entries.contains { $0.value.has(text: wanted) }
+        }
+    }
+
     /// A copy without `!reset` entries and `!override` marks, for use after the last merge.
     var settled: Element {
         var result = self

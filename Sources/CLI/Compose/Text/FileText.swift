@@ -9,6 +9,14 @@ public enum FileText {
         return String(validating: bytes.dropFirst(bytes.starts(with: [0xef, 0xbb, 0xbf]) ? 3 : 0), as: UTF8.self)
     }
 
+    /// Also accepts comment lines in another encoding, as Compose does.
+    static func decoded(envFile bytes: [UInt8]) -> String? {
+        if let text = decoded(bytes) { return text }
+        let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        let areValid = lines.allSatisfy { $0.first == UInt8(ascii: "#") || String(validating: $0, as: UTF8.self) != nil }
+        return areValid ? decoded(Array(String(decoding: bytes, as: UTF8.self).utf8)) : nil
+    }
+
     private static func utf16(_ bytes: [UInt8], _ unit: (UInt8, UInt8) -> UInt16) -> String? {
         guard bytes.count.isMultiple(of: 2) else { return nil }
         let units = stride(from: 2, to: bytes.count, by: 2).map { unit(bytes[$0], bytes[$0 + 1]) }

@@ -119,7 +119,8 @@ extension Field {
             }
             return pairs
         }
-        for item in try items() {
+        // An optional entry such as `${EXTRA:-}` may be empty.
+        for item in try items() where item.element.text != "" {
             let text = try item.text()
             guard let index = text.firstIndex(where: { separators.contains($0) }) else {
                 pairs.append((item, text, nil))

@@ -11,8 +11,16 @@ enum Scalars {
         }
     }
 
-    /// Go's notation: `1m30s`, `1.5h`, `100ms`; `0` needs no unit.
-    static func duration(_ text: String) -> Duration? { Duration(goNotation: text) }
+    /// Go's notation, which may begin with Compose's weeks and days: `1m30s`, `1.5h`, `1d12h`; `0` needs no unit.
+    static func duration(_ text: String) -> Duration? {
+        var (minutes, rest) = ("", text[...])
+        for (unit, size) in [("w", 168), ("d", 24)] as [(Character, Int64)] {
+            guard let end = rest.firstIndex(of: unit), let count = Int64(decimal: String(rest[..<end]), times: size * 60)
+            else { continue }
+            (minutes, rest) = (minutes + "\(count)m", rest[end...].dropFirst())
+        }
+        return Duration(goNotation: minutes + rest)
+    }
 
     /// Docker's sizes, powers of 1024 whatever the unit's spelling: `50M`, `1.5gb`, `64MiB`, `4096`.
     static func bytes(_ text: String) -> Int64? { Int64(dockerSize: text) }
@@ -20,7 +28,9 @@ enum Scalars {
     /// Converts `0.5` CPUs to 500 000 000.
     static func nanoCPUs(_ text: String) -> Int64? {
         let fraction = text.split(separator: ".", omittingEmptySubsequences: false).dropFirst().first ?? ""
-        return fraction.count <= 9 ? Int64(decimal: text, times: 1_000_000_000) : nil
+        let count = Int64(decimal: String(text.dropLast(max(0, fraction.count - 9))), times: 1_000_000_000)
+        // Zero would mean no limit.
+        return fraction.count > 9 && (count == 0 || !fraction.allSatisfy(\.isNumber)) ? nil : count
     }
 
     /// A file mode: octal if quoted or with a leading zero, as in YAML 1.1; otherwise decimal.
@@ -41,8 +51,9 @@ enum Scalars {
             && others & ~group == 0
     }
 
-    /// An integer: decimal, octal with `0o`, or hexadecimal with `0x`.
-    static func integer(_ text: String) -> Int64? {
+    /// An integer: decimal, octal with `0o`, or hexadecimal with `0x`. YAML also allows `65_536` and `3.0`.
+    static func integer(_ written: String) -> Int64? {
+        let text = String(written.dropLast(written.hasSuffix(".0") ? 2 : 0)).filter { $0 != "_" }
         let isNegative = text.hasPrefix("-")
         let digits = text.drop { $0 == "-" || $0 == "+" }
         guard text.count - digits.count <= 1 else { return nil }

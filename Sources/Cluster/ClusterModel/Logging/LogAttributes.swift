@@ -77,13 +77,14 @@ public struct LogSource: Hashable, Sendable {
 
     static let placeholders = [
         "{{.ID}}", "{{.FullID}}", "{{.Name}}", "{{.ImageID}}", "{{.ImageFullID}}", "{{.ImageName}}", "{{.DaemonName}}",
+        "{{.ContainerID}}", "{{.ContainerName}}", "{{.ContainerImageID}}", "{{.ContainerImageName}}",
     ]
 
     public var shortID: String { String(containerID.prefix(12)) }
 
     private var values: [String] {
         let image = imageID.hasPrefix("sha256:") ? imageID.dropFirst(7) : imageID[...]
-        return [shortID, containerID, containerName, String(image.prefix(12)), imageID, imageName, "docker"]
+        return [shortID, containerID, containerName, String(image.prefix(12)), imageID, imageName, "docker", containerID, "/" + containerName, imageID, imageName]
     }
 
     public func expanded(_ text: String) -> String {

@@ -110,7 +110,7 @@ struct LogOptionReader {
 
     mutating func size(_ name: String) throws(LogDriver.Fault) -> UInt64? {
         guard let text = text(name) else { return nil }
-        guard let bytes = UInt64(byteOption: text) else { throw fault(name, text, "a size such as 10m") }
+        guard let bytes = UInt64(byteOption: text) ?? Int64(dockerSize: text).map({ UInt64($0) }) else { throw fault(name, text, "a size such as 10m") }
         return bytes
     }
 

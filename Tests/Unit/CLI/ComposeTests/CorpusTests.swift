@@ -13,7 +13,6 @@ import Testing
         "088": ":429:3: configs.config4 has no content: write file, environment, content or external: true",
         "090": ":7:15: services.web.volumes[0] \"volume1\" is not an absolute path in the container",
         "110": ":30:23: services.letsencrypt-companion.deploy.placement.constraints[0]: constraint \"node.id == \" has",
-        "114": ":3:3: services.wazuh.master: \"corpus_wazuh.master\" is not a service's name",
     ]
 
     private static var folder: URL? {

@@ -41,10 +41,6 @@ import Testing
             "compose.yml:5:16: services.web.ports[0].target must be a whole number from 1 to 65535"
         ),
         ("volumes: [data:/data]", "compose.yml:4:15: services.web.volumes[0] names the volume \"data\", which is not"),
-        (
-            "volumes: [/data, /a:/data]",
-            "compose.yml:4:22: services.web.volumes[1] uses /data, where another mount already is"
-        ),
         ("volumes: [.:data]", "compose.yml:4:15: services.web.volumes[0] \"data\" is not an absolute path"),
         ("networks: [back]", "compose.yml:4:16: services.web.networks[0]: the network \"back\" is not declared"),
         ("networks: {back: }", "compose.yml:4:16: services.web.networks.back: the network \"back\" is not declared"),
@@ -52,11 +48,6 @@ import Testing
         ("configs: [{source: key}]", "compose.yml:4:24: services.web.configs[0].source names the config \"key\""),
         ("deploy: {replicas: many}", "compose.yml:4:24: services.web.deploy.replicas must be a whole number from 0"),
         ("deploy: {mode: all}", "compose.yml:4:20: services.web.deploy.mode must be one of replicated, global"),
-        ("deploy: {mode: global, replicas: 2}", "compose.yml:4:38: services.web.deploy.replicas can only be used with"),
-        (
-            "deploy: {mode: global-job, replicas: 2}",
-            "compose.yml:4:42: services.web.deploy.replicas can only be used with mode replicated or replicated-job"
-        ),
         (
             "deploy: {placement: {constraints: [node=foo]}}",
             "compose.yml:4:40: services.web.deploy.placement.constraints[0]: constraint \"node=foo\" has no operator"
@@ -106,12 +97,11 @@ import Testing
             "services: {web: {build: {secrets: [key]}}}",
             "compose.yml:1:36: services.web.build.secrets[0] names a secret that is not declared"
         ),
-        ("services: {a.b: {image: a}}", "compose.yml:1:12: services.a.b: \"app_a.b\" is not a service's name"),
+        ("services: {a.b: {image: a}, a-b: {image: a}}", "compose.yml:1:12: services.a.b: \"app_a.b\" is not a service's name"),
         ("services: {web: {image: \"a b\"}}", "compose.yml:1:25: services.web.image \"a b\" is not an image's name"),
         ("secrets: {k: {}}", "compose.yml:1:11: secrets.k has no content: write file"),
         ("secrets: {k: {file: k.txt}}", "compose.yml:1:21: secrets.k.file names k.txt, which cannot be read"),
         ("secrets: {k: {environment: K}}", "compose.yml:1:28: secrets.k.environment names K, which is not set"),
-        ("configs: {k: {content: \"\"}}", "compose.yml:1:11: configs.k has 0 bytes: a config has 1 to"),
         ("configs: {k: {content: a, environment: B}}", "compose.yml:1:14: configs.k has more than one of file"),
         (
             "networks: {n: {ipam: {config: [{subnet: ten}]}}}",
