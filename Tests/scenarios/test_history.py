@@ -113,6 +113,19 @@ class LastNight(HistoryCase):
 
 
 @slow
+class HistoryOfFailedDeployments(HistoryCase):
+    budget_seconds = 90
+
+    def test_a_failure_is_told_once(self) -> None:
+        self.deploy({"services": {"web": IDLE}})
+        broken = IDLE | {"command": "sh -c 'echo broken; exit 3'", "deploy": {}}
+        self.deploy({"services": {"web": broken}}, "--on-failure=rollback", must_succeed=False)
+        self.becomes(lambda: "update-failed" in [event["Kind"] for event in self.history()], True)
+        past = self.swarmctl("status", "--since=1h", must_succeed=False).stdout.partition("Now:")[0]
+        self.assertEqual((len(re.findall("FAILURE|WARNING", past)), past.count("broken")), (1, 1), past)
+
+
+@slow
 class HistoryAcrossLeaders(HistoryCase):
     managers, budget_seconds = 3, 400
 

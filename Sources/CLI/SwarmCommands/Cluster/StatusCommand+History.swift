@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import Primitives
 import SwarmClient
@@ -29,7 +30,15 @@ extension StatusCommand {
         guard let events = list.History else { return ["This manager cannot read the history.", ""] }
         var lines = events.isEmpty ? ["Nothing is recorded for that time."] : []
         var quoted: Set<[String]> = []
-        for event in events {
+        let failed = events.filter { $0.Kind == HistoryEntry.deploymentKind && $0.Severity == "failure" }
+        for var event in events {
+            if let deployment = failed.first(where: event.isPart) {
+                let told = (deployment.Details + deployment.Log).map(\.stripped)
+                if event.Log.last.map({ told.contains($0.stripped) }) == true { event.Log = [] }
+                let isOutage = event.Severity == "failure" && event.outlasts(deployment)
+                guard isOutage || !event.Log.isEmpty else { continue }
+                event.Details = []
+            }
             var notes: [String] = []
             if event.Until != event.Since {
                 notes.append(event.Until.map { "until " + LocalTime.text($0, now: now) } ?? "not over")
@@ -46,5 +55,26 @@ extension StatusCommand {
         }
         if let reason = list.HistoryIncomplete { lines.append("There may be more: \(reason).") }
         return lines + ["", "Now:"]
+    }
+}
+
+extension Docker.PastEvent {
+    private static let kindsOfDeployments = ["update-failed", "task-failed", "job-failed", "crash-loop", "replicas-missing"]
+    /// The leader may need this long to notice a problem's beginning or end.
+    private static let surveyDelay = Duration.seconds(5)
+
+    private var start: Timestamp { Timestamp(rfc3339: Since) ?? .zero }
+    private var end: Timestamp? { Until.flatMap { Timestamp(rfc3339: $0) } }
+
+    /// Whether the problem began during a deployment whose entry names its service.
+    fileprivate func isPart(of deployment: Docker.PastEvent) -> Bool {
+        guard Stack == deployment.Stack, Self.kindsOfDeployments.contains(Kind), let last = deployment.end,
+            deployment.start <= start, start <= last + Self.surveyDelay
+        else { return false }
+        return Name == Stack || deployment.Details.contains { $0.split { " ,:".contains($0) }.contains(Name[...]) }
+    }
+
+    fileprivate func outlasts(_ other: Docker.PastEvent) -> Bool {
+        end.map { $0 > (other.end ?? $0) + Self.surveyDelay } ?? true
     }
 }
