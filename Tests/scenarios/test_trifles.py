@@ -26,20 +26,20 @@ class Trifles(GitCase):
 
     def test_harmless_settings_deploy_and_are_named_once(self) -> None:
         file = web(
-            logging={"options": {"compress": "true", "max-file": "500"}},
+            logging={"options": {"compress": "true", "max-file": "500", "max-size": "1.5MiB"}},
             secrets=["mail"],
             volumes=["./first:/d", f"{self.folder}:/d:ro"],
             ports=[f"127.0.0.1:{self.port}:80", f"127.0.0.2:{self.port}:80"],
             expose=["80:80", "53/udp"],
             dns="",
-            extra_hosts={"twice": ["10.9.9.1", "10.9.9.2"]},
-            deploy=QUICK | {"restart_policy": {"condition": "unless-stopped"}},
+            stop_grace_period="1d",
+            environment=["${EXTRA:-}"],
         )
         file["secrets"] = {"mail": {"file": self.write("mail", "").name}, "unused": {"file": "none"}}
         said = self.deploy(file).stderr
         for text in ("compress", "max-file", "mail is empty", "earlier mount", "mode: host", ".expose", ".unused"):
             self.assertEqual(said.count(text), 1, said)
-        self.assertEqual(self.inside("cat /run/secrets/mail /d/mail; grep -c twice /etc/hosts"), "2")
+        self.assertEqual(self.inside("cat /run/secrets/mail /d/mail"), "")
         for host in ("127.0.0.1", "127.0.0.2"):
             curl = ("curl", "-s", "--noproxy", "*", f"http://{host}:{self.port}")
             self.becomes(lambda curl=curl: self.on("n1", *curl, must_succeed=False).text, "hello")

@@ -45,13 +45,16 @@ extension Advice {
         return Advice(
             kind: .localSocket, subject: spec.name,
             summary: "Service \(spec.name) sees only the containers of one node through docker.sock",
-            details: ["run it on each node with `mode: global`, or keep it on one node with the services that it watches"],
+            details: [
+                "run it on each node with `mode: global`, or keep it on one node with the services that it watches"
+            ],
             stack: spec.stack)
     }
 
     private static func hiddenMailClients(of spec: ServiceSpec) -> Advice? {
         let port = spec.ports.first {
-            $0.mode == .ingress && $0.protocol == .tcp && !mailPorts.isDisjoint(with: [$0.targetPort, $0.publishedPort])
+            $0.mode == .ingress && $0.protocol == .tcp
+                && !mailPorts.isDisjoint(with: [$0.targetPort, $0.publishedPort])
                 && $0.hostAddress?.hasPrefix("127.") != true && $0.hostAddress != "::1"
         }
         guard let port, !spec.keepsClientAddress else { return nil }

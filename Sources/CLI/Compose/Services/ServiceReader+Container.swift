@@ -119,13 +119,7 @@ extension ServiceReader {
     /// Converts each `NAME:ADDRESS` or `NAME=ADDRESS` to a line of /etc/hosts.
     private func extraHosts(_ field: Field) throws(ComposeError) -> [String] {
         var lines: [String] = []
-        var pairs = field.element.isMap ? [] : try field.pairs(separators: [":", "="])
-        // In a map, a name may have a list of addresses.
-        for host in field.element.isMap ? try field.members() : [] {
-            let items = host.element.isNull ? [host] : try host.itemsOrSelf()
-            for item in items { pairs.append((item, host.key, item.element.text)) }
-        }
-        for pair in pairs {
+        for pair in try field.pairs(separators: [":", "="]) {
             guard var address = pair.value, !address.isEmpty, !pair.key.isEmpty else {
                 throw pair.field.error("must be NAME:ADDRESS")
             }

@@ -38,7 +38,9 @@ extension ServiceReader {
         case .replicated: spec.mode = .replicated(replicas ?? 1)
         case .replicatedJob: spec.mode = .replicatedJob(completions: replicas ?? 1, concurrent: replicas ?? 1)
         case .global, .globalJob:
-            if let count = deploy.written("replicas") { ignore(count, because: "a global service has a task on each node") }
+            if let count = deploy.written("replicas") {
+                ignore(count, because: "a global service has a task on each node")
+            }
             spec.mode = kind == .global ? .global : .globalJob
         }
     }
@@ -135,8 +137,7 @@ extension ServiceReader {
             switch field.key {
             case "condition":
                 result.condition = try field.choice([
-                    "none": RestartCondition.none, "on-failure": .onFailure, "any": .any, "no": RestartCondition.none,
-                    "always": .any, "unless-stopped": .any,
+                    "none": RestartCondition.none, "on-failure": .onFailure, "any": .any,
                 ])
             case "delay": result.delay = try field.duration()
             case "max_attempts": result.maxAttempts = try field.integer(in: 0...UInt64(Int64.max))

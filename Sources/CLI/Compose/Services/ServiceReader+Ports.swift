@@ -45,7 +45,9 @@ extension ServiceReader {
                 }
                 found.insert(port)
                 guard found.ports.count <= ComposeLimits.servicePorts else {
-                    throw item.error("exceeds the limit of \(ComposeLimits.servicePorts) ports per service: for so many, use network_mode: host")
+                    throw item.error(
+                        "exceeds the limit of \(ComposeLimits.servicePorts) ports per service: for so many, use network_mode: host"
+                    )
                 }
             }
         }

@@ -253,7 +253,9 @@ struct ServiceReader {
             throw field.error("must begin with NONE, CMD or CMD-SHELL, not \"\(first)\"")
         }
         if first == "NONE" {
-            if words.count > 1 { stack.diagnostics.warn("\(field.path): the words after NONE are ignored", at: field.place) }
+            if words.count > 1 {
+                stack.diagnostics.warn("\(field.path): the words after NONE are ignored", at: field.place)
+            }
             return [first]
         }
         guard words.count > 1 else { throw field.error("has no command after \(first)") }

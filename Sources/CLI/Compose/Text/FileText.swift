@@ -13,7 +13,9 @@ public enum FileText {
     static func decoded(envFile bytes: [UInt8]) -> String? {
         if let text = decoded(bytes) { return text }
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        let areValid = lines.allSatisfy { $0.first == UInt8(ascii: "#") || String(validating: $0, as: UTF8.self) != nil }
+        let areValid = lines.allSatisfy {
+            $0.first == UInt8(ascii: "#") || String(validating: $0, as: UTF8.self) != nil
+        }
         return areValid ? decoded(Array(String(decoding: bytes, as: UTF8.self).utf8)) : nil
     }
 

@@ -15,7 +15,8 @@ enum Scalars {
     static func duration(_ text: String) -> Duration? {
         var (minutes, rest) = ("", text[...])
         for (unit, size) in [("w", 168), ("d", 24)] as [(Character, Int64)] {
-            guard let end = rest.firstIndex(of: unit), let count = Int64(decimal: String(rest[..<end]), times: size * 60)
+            guard let end = rest.firstIndex(of: unit),
+                let count = Int64(decimal: String(rest[..<end]), times: size * 60)
             else { continue }
             (minutes, rest) = (minutes + "\(count)m", rest[end...].dropFirst())
         }

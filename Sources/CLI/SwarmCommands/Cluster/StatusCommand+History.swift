@@ -59,7 +59,9 @@ extension StatusCommand {
 }
 
 extension Docker.PastEvent {
-    private static let kindsOfDeployments = ["update-failed", "task-failed", "job-failed", "crash-loop", "replicas-missing"]
+    private static let kindsOfDeployments = [
+        "update-failed", "task-failed", "job-failed", "crash-loop", "replicas-missing",
+    ]
     /// The leader may need this long to notice a problem's beginning or end.
     private static let surveyDelay = Duration.seconds(5)
 

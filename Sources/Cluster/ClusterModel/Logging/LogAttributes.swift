@@ -84,7 +84,10 @@ public struct LogSource: Hashable, Sendable {
 
     private var values: [String] {
         let image = imageID.hasPrefix("sha256:") ? imageID.dropFirst(7) : imageID[...]
-        return [shortID, containerID, containerName, String(image.prefix(12)), imageID, imageName, "docker", containerID, "/" + containerName, imageID, imageName]
+        return [
+            shortID, containerID, containerName, String(image.prefix(12)), imageID, imageName, "docker", containerID,
+            "/" + containerName, imageID, imageName,
+        ]
     }
 
     public func expanded(_ text: String) -> String {

@@ -110,7 +110,9 @@ struct LogOptionReader {
 
     mutating func size(_ name: String) throws(LogDriver.Fault) -> UInt64? {
         guard let text = text(name) else { return nil }
-        guard let bytes = UInt64(byteOption: text) ?? Int64(dockerSize: text).map({ UInt64($0) }) else { throw fault(name, text, "a size such as 10m") }
+        guard let bytes = UInt64(byteOption: text) ?? Int64(dockerSize: text).map({ UInt64($0) }) else {
+            throw fault(name, text, "a size such as 10m")
+        }
         return bytes
     }
 
@@ -131,7 +133,8 @@ struct LogOptionReader {
     /// The rotation of the local file that buffers lines for a collector.
     mutating func cache() throws(LogDriver.Fault) -> LogRotation {
         if try flag("cache-disabled") == true {
-            ignore("cache-disabled", "lines are sent from the node's file, which cache-max-size and cache-max-file bound")
+            ignore(
+                "cache-disabled", "lines are sent from the node's file, which cache-max-size and cache-max-file bound")
         }
         return try rotation(.bounded, "cache-")
     }

@@ -105,7 +105,8 @@ extension DeploymentMachine {
     }
 
     private func overtaken(_ names: String, _ how: String, at now: Duration, byRollback: Bool = false) -> Directive {
-        let message = "\(names) was changed by another command meanwhile\(how)\n" + Self.remedy(afterRollback: byRollback)
+        let message =
+            "\(names) was changed by another command meanwhile\(how)\n" + Self.remedy(afterRollback: byRollback)
         return .record(DeploymentEvent(.failed, "", at: now, .superseded, message))
     }
 

@@ -97,7 +97,10 @@ import Testing
             "services: {web: {build: {secrets: [key]}}}",
             "compose.yml:1:36: services.web.build.secrets[0] names a secret that is not declared"
         ),
-        ("services: {a.b: {image: a}, a-b: {image: a}}", "compose.yml:1:12: services.a.b: \"app_a.b\" is not a service's name"),
+        (
+            "services: {a.b: {image: a}, a-b: {image: a}}",
+            "compose.yml:1:12: services.a.b: \"app_a.b\" is not a service's name"
+        ),
         ("services: {web: {image: \"a b\"}}", "compose.yml:1:25: services.web.image \"a b\" is not an image's name"),
         ("secrets: {k: {}}", "compose.yml:1:11: secrets.k has no content: write file"),
         ("secrets: {k: {file: k.txt}}", "compose.yml:1:21: secrets.k.file names k.txt, which cannot be read"),
