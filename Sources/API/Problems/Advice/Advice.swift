@@ -50,7 +50,7 @@ package struct Advice: Hashable, Sendable {
     /// All advice, also the dismissed, sorted by id.
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
-            localRepositories(in: tables), shortfalls(in: tables),
+            localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
             unsavedData(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),

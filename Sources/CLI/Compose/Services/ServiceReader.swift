@@ -81,7 +81,7 @@ struct ServiceReader {
             relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
             containerName: containerName, lookupName: lookupName,
             linkedServices: stack.links.filter { $0.service == service.key }.map(\.other),
-            exposedPorts: ExposedPorts.tcp(among: exposed))
+            exposedPorts: exposed)
     }
 
     private func checkName() throws(ComposeError) {
@@ -154,7 +154,8 @@ struct ServiceReader {
         case "healthcheck": spec.task.container.healthcheck = try healthcheck(field)
         case "build":
             build = try readBuild(field)
-            build?.isDue = statedImage == nil || service.written("pull_policy")?.element.text == "build"
+            let isUnnamed = statedImage == nil
+            build?.isDue = isUnnamed || service.written("pull_policy")?.element.text == "build"
         case "pull_policy": looksUpImage = try readPullPolicy(field)
         // Read by `readServiceLimits`, together with `deploy`.
         case "scale", "cpus", "cpu_count", "cpu_percent", "mem_limit", "mem_reservation", "pids_limit", "cpu_period",
