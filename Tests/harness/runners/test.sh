@@ -204,22 +204,22 @@ unit_tests() {
         [ "$runs" != basic ] || niceness=19 run "simulation" 300 --filter SimulationTests
     } &
     computing=$!
-    echo "running the unit tests; those in namespaces come first, and take two minutes"
-    run "namespaces" 150 --filter "$waiting"
-    report "namespaces" 150
+    echo "running the unit tests; the first results take two minutes"
     # Slow tests are neighbours, so they are dealt out one by one.
     "${unit[@]}" --list-tests 2>"$work/commands.log" |
         sed 's/(.*/\\(/' | sort -u | grep '^SwarmCommandsTests\.' >"$work/commands" || fail commands
     others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
-    local missing=$((command_lanes + $(wc -l <<<"$others")))
+    local missing=$((1 + command_lanes + $(wc -l <<<"$others")))
     while read -r name; do
         missing=$((missing - 1))
         report "$name" 200
     done < <(
         for lane in $(seq $command_lanes); do
             tests=$(sed -n "$lane~${command_lanes}s/^[^.]*\.//p" "$work/commands" | paste -sd '|')
-            { run SwarmCommandsTests-$lane 200 --no-parallel --filter "^SwarmCommandsTests\.($tests)"; echo SwarmCommandsTests-$lane; } &
+            { niceness=5 run SwarmCommandsTests-$lane 200 --no-parallel --filter "^SwarmCommandsTests\.($tests)"; echo SwarmCommandsTests-$lane; } &
         done
+        run "namespaces" 200 --filter "$waiting"
+        echo namespaces
         for lane in 1 2; do
             for module in $others; do
                 # The lane that is free first takes the next module.
