@@ -39,6 +39,8 @@ precompile_headers() {
 
 # The compiler is faster with this allocator. The loader prints an error if it is not installed.
 [ -n "$(env LD_PRELOAD=libjemalloc.so.2 true 2>&1)" ] || export LD_PRELOAD=${LD_PRELOAD:-libjemalloc.so.2}
+# It gains again from huge pages, and from keeping freed memory until it ends.
+export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always,dirty_decay_ms:-1}
 
 precompile_headers "$@"
 exec swift build "${options[@]}" "$@"
