@@ -32,15 +32,26 @@ let publicImports: [SwiftSetting] = [.unsafeFlags(["-disable-upcoming-feature", 
 let settings = language + (Context.environment["PUBLIC_IMPORTS"] == "1" ? publicImports : strictness)
 
 /// How a release build optimizes a target. Optimization is most of a compilation's time.
-enum Optimization: String {
-    case speed = "-O"
-    /// For code that mostly waits for the kernel or the network.
-    case size = "-Osize"
-    /// For tests, and for code that runs once per command. It must not loop over the bytes of a stream.
-    case none = "-Onone"
+enum Optimization {
+    /// For hot code: what runs for each packet, byte, task or element of a long list.
+    case speed
+    /// For cold code, which mostly waits for the kernel or the network. It gets no copies of generic functions for its own
+    /// types, which halves its compilation and makes its collections several times slower.
+    case size
+    /// For tests, and for code that runs once per command. Like cold code, it must not loop over the bytes of a stream.
+    case none
+
+    var flags: [String] {
+        switch self {
+        case .speed: ["-O"]
+        case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=generic-specializer"]
+        // Otherwise the compiler would read the module a second time to write its interface.
+        case .none: ["-Onone", "-no-emit-module-separately-wmo"]
+        }
+    }
 
     /// Tests link the same objects as the programs, so a release build exports internal declarations, too.
-    var setting: SwiftSetting { .unsafeFlags([rawValue, "-enable-testing"], .when(configuration: .release)) }
+    var setting: SwiftSetting { .unsafeFlags(flags + ["-enable-testing"], .when(configuration: .release)) }
 }
 
 /// How a program links Swift's libraries. The tests need the shared ones, so this is no option of the whole build.
@@ -86,7 +97,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
-        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "WorkerNode",
+        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "WorkerNode",
     ],
     "API": ["Following", "Problems", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
@@ -182,7 +193,7 @@ let core: [Target] = [
     tests("DurableLog", ["Primitives", "Consensus", "Sealing"]),
     module("ClusterState", ["Primitives", "ClusterModel", hashTrees]),
     tests("ClusterState", ["Primitives", "ClusterModel"]),
-    module("Access", ["Primitives", "ClusterModel", "ClusterState"], for: .size),
+    module("Access", ["Primitives", "ClusterModel", "ClusterState"]),
     tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
     module("Deploying", ["Primitives", "ClusterModel"], for: .size),
     module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Access", "Deploying", heaps]),
@@ -387,20 +398,24 @@ let shells: [Target] = [
             "LinuxSystem", "Orchestration", "ClusterWire", grpc,
         ]),
     module(
+        "LogForwarding",
+        [
+            "Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", "ConnectionFaults",
+            "CLinux", "CArchive", logging, nioCore, nioPosix, nioSSL,
+        ]),
+    module(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
             "ConnectionFaults", "CArchive", "ContainerInit", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix,
-            nioSSL,
-            asyncHTTPClient, nioHTTP1,
+            "LogForwarding", nioSSL, asyncHTTPClient, nioHTTP1,
         ], for: .size),
     tests(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ContainerRuntime",
-            "ImageStore", "DockerSchema", "LaunchProtocol",
-            logging,
+            "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding", logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
     module(

@@ -164,7 +164,7 @@ struct SnapshotListing {
                 if target.count >= ResticLimits.shortIDCharacters { markers.append((entry.id, target)) }
             }
         }
-        snapshots.sort { ($0.time, $0.id) < ($1.time, $1.id) }
+        snapshots = snapshots.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
         let ids = snapshots.map(\.id) + states.map(\.id)
         spentMarkers = markers.filter { marker in !ids.contains { $0.hasPrefix(marker.target) } }.map(\.id)
         func isDiscarded(_ snapshot: ResticSnapshot) -> Bool { markers.contains { snapshot.id.hasPrefix($0.target) } }

@@ -31,7 +31,7 @@ extension Docker.HTTPStatus {
                 }
             }
         }
-        Routes.sort { ($0.Host, $0.Path) < ($1.Host, $1.Path) }
+        Routes = Routes.sorted { ($0.Host, $0.Path) < ($1.Host, $1.Path) }
         let entries = Set(tables.entryNodes.map(\.id))
         Nodes = tables.nodes.sorted.map { node in
             let fault = node.status.state == .down ? "the node is down" : node.description?.frontDoor.fault ?? ""

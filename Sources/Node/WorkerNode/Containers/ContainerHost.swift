@@ -4,6 +4,7 @@ public import DockerSchema
 import Glibc
 public import LaunchProtocol
 public import LinuxSystem
+import LogForwarding
 public import Logging
 public import NodeNetwork
 public import Primitives
@@ -30,7 +31,7 @@ public struct ContainerHost: Sendable {
     public let runtime: ContainerRuntime
     public let volumes: NodeVolumes
     private let networks: any ContainerNetworks
-    private let forwarding: LogForwarding
+    private let forwarding: LogForwarders
     private let filters = SeccompFilters()
     let log: Logger
 
@@ -42,7 +43,7 @@ public struct ContainerHost: Sendable {
         self.runtime = runtime
         self.volumes = volumes
         self.networks = networks
-        forwarding = LogForwarding(hostname: hostname, log: log)
+        forwarding = LogForwarders(hostname: hostname, log: log)
         self.log = log
     }
 

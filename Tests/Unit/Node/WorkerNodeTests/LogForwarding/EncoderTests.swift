@@ -3,7 +3,7 @@ import ContainerRuntime
 import Primitives
 import Testing
 
-@testable import WorkerNode
+@testable import LogForwarding
 
 @Suite struct EncoderTests {
     private let time = Timestamp(nanoseconds: 1_700_000_000_123_456_789)

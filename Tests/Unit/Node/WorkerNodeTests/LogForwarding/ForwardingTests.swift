@@ -6,7 +6,7 @@ import Primitives
 import Testing
 
 @testable import ContainerRuntime
-@testable import WorkerNode
+@testable import LogForwarding
 
 /// Uses a fake collector on loopback, and a log file in the supervisor's format.
 @Suite(.timeLimit(.minutes(5))) struct ForwardingTests {
@@ -65,7 +65,7 @@ import Testing
         }
         try append(lines.joined(), to: folder + "/log")
         try append("", to: folder + "/exit")
-        let forwarding = LogForwarding(
+        let forwarding = LogForwarders(
             hostname: "n1", log: Logger(label: "test"), farewell: .seconds(10))
         forwarding.begin(
             try ForwardingTests.settings(try InternetSocket.port(of: listener.descriptor)),
@@ -88,7 +88,7 @@ import Testing
         let log = ContainerLog(path: folder + "/log", exitPath: folder + "/exit", pool: try BlockingPool(threads: 1))
         try append(ForwardingTests.entry(1), to: folder + "/log")
         try append("", to: folder + "/exit")
-        let forwarding = LogForwarding(
+        let forwarding = LogForwarders(
             hostname: "n1", log: Logger(label: "test"), farewell: .milliseconds(10))
         for _ in 1...2 {
             forwarding.begin(
@@ -108,7 +108,7 @@ import Testing
         let settings = try ForwardingTests.settings(port)
         let log = ContainerLog(path: path, exitPath: folder + "/exit", pool: try BlockingPool(threads: 1))
         let source = LogSource(containerID: "c1", containerName: "web", imageID: "", imageName: "")
-        let forwarding = LogForwarding(hostname: "n1", log: Logger(label: "test"))
+        let forwarding = LogForwarders(hostname: "n1", log: Logger(label: "test"))
         try append((1...3).map(ForwardingTests.entry).joined(), to: path)
         forwarding.begin(settings, from: source, log)
         let first = try await accept(listener)

@@ -6,7 +6,7 @@ import Primitives
 import Synchronization
 
 /// Runs the log forwarders of this node's containers.
-public final class LogForwarding: Sendable {
+public final class LogForwarders: Sendable {
     private let hostname: String
     private let log: Logger
     private let farewell: Duration
