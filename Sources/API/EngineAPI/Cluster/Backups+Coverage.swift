@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
