@@ -7,6 +7,7 @@ import LinuxSystem
 import Logging
 import Orchestration
 import Primitives
+import Recovering
 import Restic
 import Synchronization
 import WorkerNode
