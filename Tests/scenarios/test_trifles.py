@@ -36,6 +36,7 @@ class Trifles(GitCase):
             environment=["${EXTRA:-}"],
         )
         file["secrets"] = {"mail": {"file": self.write("mail", "").name}, "unused": {"file": "none"}}
+        file["configs"] = {"other": {"external": True}}
         said = self.deploy(file).stderr
         for text in ("compress", "max-file", "mail is empty", "earlier mount", "mode: host", ".expose", ".unused"):
             self.assertEqual(said.count(text), 1, said)
@@ -47,6 +48,7 @@ class Trifles(GitCase):
 
     def test_mistakes_stay_refused(self) -> None:
         self.fails_with("cannot be read", self.deploy, web(secrets=["s"]) | {"secrets": {"s": {"file": "none"}}})
+        self.fails_with("as external", self.deploy, web(secrets=["s"]) | {"secrets": {"s": {"external": True}}})
         self.fails_with("max-sise", self.deploy, web(logging={"options": {"max-sise": "1m"}}))
         self.fails_with("network_mode: host", self.deploy, web(ports=["50000-54096:50000-54096/udp"]))
         self.fails_with("larger than 0", self.swarmctl, "secret", "create", self.name, self.write("empty", ""))

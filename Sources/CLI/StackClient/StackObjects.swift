@@ -71,7 +71,7 @@ package struct StackObjects {
             .sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
     }
 
-    /// - Throws: ``CommandFailure`` for a network, secret or config that is external and does not exist.
+    /// - Throws: ``CommandFailure`` for a network, secret or config that is used, external and does not exist.
     func checkExternal(_ plan: StackPlan) throws {
         for case .external(let name, let place) in plan.networks
         where !networks.contains(where: { $0.Name == name }) && PredefinedNetwork(rawValue: name) == nil {
@@ -79,8 +79,11 @@ package struct StackObjects {
                 "\(place): network \"\(name)\" is declared as external, but could not be found. You need to create a "
                     + "swarm-scoped network before the stack is deployed")
         }
+        let files: [FileUse] = plan.services.flatMap { $0.secrets + $0.configs }
+        let routes: [HTTPRoute] = plan.services.flatMap { $0.spec.httpRoutes }
+        let used = Set(files.map { $0.name }).union(routes.flatMap { $0.secrets })
         for (kind, plans) in [(PayloadKind.secrets, plan.secrets), (.configs, plan.configs)] {
-            for payload in plans where payload.source == .external {
+            for payload in plans where payload.source == .external && used.contains(payload.name) {
                 guard !self[kind].contains(where: { $0.Spec.Name == payload.name }) else { continue }
                 throw CommandFailure(
                     "\(payload.place): \(kind.singular) \"\(payload.name)\" is declared as external, but could not be "
