@@ -107,7 +107,8 @@ final class RemoteRequests: ChannelDuplexHandler {
         Task { [api, port, logger] in
             let result: Result<Destination, any Error>
             do {
-                result = .success(try await Self.destination(of: target, head, body: body, api, port, on: loop))
+                result = .success(
+                    try await RemoteRequests.destination(of: target, head, body: body, api, port, on: loop))
             } catch {
                 logger.info("\(head.method) \(head.uri): \(error)")
                 result = .failure(error)
