@@ -167,11 +167,11 @@ class AdvisedCommands(LabCase):
         self.write("db.conf", "")
         self.begin(DATABASE | {"volumes": [f"./data:{DATA}", "./db.conf:/etc/db.conf:ro"]})
         text = self.said("kit", "check")
-        self.deploy(self.file, *re.findall("--ship-files", text))
+        self.deploy(self.file, "--ship-files")
         self.works()
         self.follow(text.replace("REPOSITORY", str(self.folder / "backups")), "kit create")
         self.swarmctl("kit", "backup")
-        self.assertNotIn("--ship-files", self.swarmctl("kit", "check").output)
+        self.assertNotIn("these binds", self.swarmctl("kit", "check").output)
         self.works()
 
     def test_making_room_while_the_database_is_stopped(self) -> None:

@@ -12,6 +12,7 @@ public struct TreeVisit {
     /// Neither a file, a folder nor a link.
     public var isSpecial: Bool { ![.file, .directory, .symlink].contains(entry.kind) }
     public var depth: Int { entry.path.depth }
+    public var isTooDeep: Bool { depth > TreeSyncLimits.depthMax }
     public var bytes: UInt64 { isFile ? UInt64(clamping: entry.status.st_size) : 0 }
     public var ownership: (mode: UInt32, user: UInt32, group: UInt32) {
         (entry.status.st_mode, entry.status.st_uid, entry.status.st_gid)
@@ -25,16 +26,17 @@ public struct TreeVisit {
     public static func walk(_ root: SharedDescriptor, named name: String, _ visit: (TreeVisit) throws -> Bool) throws {
         let entry = try OpenEntry(
             adopting: try root.descriptor.duplicate().release(), path: EntryPath(root: name), isPathOnly: true)
-        var budget = TreeBudget()
-        try TreeVisit(path: "", entry: entry).walk(&budget, visit)
+        try TreeVisit(path: "", entry: entry).walk(visit)
     }
 
-    private func walk(_ budget: inout TreeBudget, _ visit: (TreeVisit) throws -> Bool) throws {
+    private func walk(_ visit: (TreeVisit) throws -> Bool) throws {
         guard try visit(self), entry.kind == .directory else { return }
+        // The walk keeps no index, so the limit applies to each folder alone.
+        var budget = TreeBudget()
         for name in try entry.names(within: &budget) {
             guard let child = try entry.child(name) else { continue }
             let text = String(decoding: name.terminated.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
-            try TreeVisit(path: "\(path)/\(text)", entry: child).walk(&budget, visit)
+            try TreeVisit(path: "\(path)/\(text)", entry: child).walk(visit)
         }
     }
 

@@ -63,7 +63,7 @@ struct BackupSource: Sendable {
             var kits: [String] = []
             try TreeVisit.walk(data, named: name) { entry in
                 if try entry.isKit() { kits.append(entry.path) }
-                return true
+                return !entry.isTooDeep
             }
             return kits
         }
