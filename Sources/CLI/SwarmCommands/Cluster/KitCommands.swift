@@ -67,7 +67,8 @@ struct KitCreate: EngineCommand {
         let sharesKeys = (data.environment, data.sshKey) == (state.environment, state.sshKey)
         if data.name == state.name || sharesKeys && StorageBackend(location: state.location) != .rest {
             Console.error(
-                "NOTE: workers that reach \(state.name) can delete its backups. Only the state has a key that they never "
+                "NOTE: workers that reach \(state.name) can delete its backups, unless the storage forbids that. "
+                    + "Only the state has a key that they never "
                     + "get. --state-to with --state-env-file keeps state, images and shipped files out of their reach")
         }
         if [data, state].contains(where: { $0.environment["AWS_SESSION_TOKEN"] != nil }) {
