@@ -16,6 +16,7 @@ start_container() {
 
 install_in_container() {
     phase "an unprivileged container"
+    does "LXC is ready" systemctl start lxcfs lxc
     ip link add vmbr0 up type bridge
     ip address add 192.0.2.1/24 dev vmbr0
     start_container
