@@ -40,20 +40,17 @@ class Nesting:
 class NestedNodes(Nesting, LabCase):
     budget_seconds, at_once = 60, 3
 
-    @unittest.skipUnless(shutil.which("restic") and shutil.which("haproxy"), "no restic or haproxy: make test-deps")
+    @unittest.skipUnless(shutil.which("haproxy"), "there is no haproxy command: make test-deps")
     def test_it_runs_a_stack_alone_and_joins_with_a_tun_device(self) -> None:
         said = self.inside("swarmctl", "init").stderr
         self.assertRegex(said, f"(?s)Checks passed: .*a test container.*{PROXMOX_LINE}")
         web = WEB | {"ports": [f"{self.port}:80"], "volumes": ["data:/www"], "x-http": [{"host": "a.test", "port": 80}]}
         file = {"x-swarm-edition": 2027, "services": {"web": web}, "volumes": {"data": {}}}
         self.deploy(file, "--detach", node="n2")
-        self.inside("mkdir", "/var/lib/backups")
-        self.inside("swarmctl", "volume", "repository", "add", "/var/lib/backups")
         self.becomes(lambda: self.page(node="n2"), "hello")
         self.becomes(lambda: self.bed.request("n2", 80, "/", Host="a.test").body, "hello\n")
         logs = self.swarmctl("service", "logs", f"{self.name}_web", node="n2").output
         self.assertRegex(logs, "without a user namespace: .* 65536 ids")
-        self.swarmctl("volume", "backup", f"{self.name}_data", node="n2")
 
         self.swarmctl("leave", "--force", node="n2")
         self.nested.pass_tun_device()
@@ -141,6 +138,23 @@ class NestedLimits(Nesting, LabCase):
         self.swarmctl("volume", "restore", self.name, node="n2")
         self.assertEqual(self.shell("stat -c %u /data/rows", volume).text, "999")
         self.swarmctl("leave", "--force", node="n2")
+
+    def test_a_port_with_a_list_of_clients_closes_without_its_rules(self) -> None:
+        self.inside("swarmctl", "init", "--no-check")
+        self.addCleanup(self.swarmctl, "leave", "--force", node="n2")
+        port = {"target": 80, "published": self.port, "x-allow": [self.host_address]}
+        self.deploy({"services": {"web": WEB | {"ports": [port]}}}, "--detach", node="n2")
+        self.becomes(lambda: self.page(node="n2"), "hello")
+        curl = ("curl", "-sSm20", "--noproxy", "*")
+        for own in ("127.0.0.1", "[::1]", self.bed.address("n2")):
+            self.assertEqual(self.inside(*curl, f"{own}:{self.port}").text, "hello")
+        stranger = ("outside", *curl, f"{self.bed.address('n2')}:{self.port}")
+        self.fails_with("curl: (7)", self.on, *stranger)
+        self.nested.stop()
+        self.addCleanup(self.nested.start)
+        self.inside("nft", "flush ruleset")
+        self.fails_with("curl: (", self.on, *stranger)
+        self.fails_with("curl: (", self.inside, *curl, f"[::1]:{self.port}")
 
     def test_join_names_the_missing_device(self) -> None:
         self.assertIn(PROXMOX_LINE, self.inside("swarmctl", "check").stdout)

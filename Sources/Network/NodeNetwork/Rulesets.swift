@@ -261,10 +261,10 @@ enum Rulesets {
         }
         // The machine's link may be narrower than a container's, and drop larger packets without a notice. The kernel
         // only lowers the size, to the smaller MTU of both directions.
-        rules += ["iifname", "oifname"].map {
-            "segments \($0) \"\(link)\" tcp flags syn tcp option maxseg size set rt mtu"
+        for side in ["iifname", "oifname"] where Firewall.changesOptions {
+            rules.append("segments \(side) \"\(link)\" tcp flags syn tcp option maxseg size set rt mtu")
         }
-        if family == .ipv4 {
+        if family == .ipv4, Firewall.changesHeaders {
             rules.append(fragmentation("fib daddr oifname \"\(link)\"", above: NetworkLimits.uplinkMTU))
         }
         return table(
@@ -342,7 +342,7 @@ enum Rulesets {
         }
         rules.append("postrouting oifname \(uplink) masquerade")
         let least = networks.map(\.mtu).min() ?? NetworkLimits.uplinkMTU
-        if family == .ipv4, least < NetworkLimits.uplinkMTU {
+        if family == .ipv4, least < NetworkLimits.uplinkMTU, Firewall.changesHeaders {
             rules.append(fragmentation("iifname \(uplink)", above: least))
         }
         return table(

@@ -74,9 +74,7 @@ enum TrialContainer {
             try netlink.perform(.createBridge(name: "bridge", mac: mac, mtu: mtu))
             try netlink.perform(.createVeth(name: "near", mtu: mtu, peer: VethPeer(name: "far", mtu: mtu)))
         }
-        try Firewall.apply(
-            "add table ip t\nadd chain ip t c { type nat hook postrouting priority 100; }\nadd rule ip t c masquerade\n"
-        )
+        try Firewall.applyBasicRules()
     }
 
     private static func step(_ fault: String, _ body: () throws -> Void) throws {

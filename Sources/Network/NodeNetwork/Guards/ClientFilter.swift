@@ -10,6 +10,11 @@ struct ClientFilter: Hashable, Sendable {
     /// The table gives new connections this TTL, which no forwarded packet has (RFC 5082). The node's namespace demands
     /// it, because the relays outlive a reload of the host's firewall, which may remove the table.
     private static let checkedTTL = 255
+    /// Where the kernel cannot change the TTL, the table gives this source to connections from the host's end of the link,
+    /// such as those of the relays.
+    private static let checkedSource = IPv4Address(169, 254, 57, 5)
+    /// The guarded ports in the node's namespace, as `tcp . 80`.
+    private var innerPorts: [String] = []
 
     /// The rules for the node's namespace, before its DNAT.
     static func refusalsOfUnchecked(_ table: PortTable) -> [String] {
@@ -17,7 +22,8 @@ struct ClientFilter: Hashable, Sendable {
             let numbers = table.ports.filter { $0.clients != nil && $0.protocol == kind }.map { "\($0.innerPort)" }
             if numbers.isEmpty { return nil }
             let verdict = kind == .tcp ? "reject with tcp reset" : "reject"
-            return "\(kind.word) dport \(Rulesets.set(numbers)) ip ttl != \(checkedTTL) \(verdict)"
+            let unchecked = Firewall.changesHeaders ? "ttl != \(checkedTTL)" : "saddr \(NetworkLimits.hostAddress)"
+            return "\(kind.word) dport \(Rulesets.set(numbers)) ip \(unchecked) \(verdict)"
         }
     }
 
@@ -25,12 +31,23 @@ struct ClientFilter: Hashable, Sendable {
 
     init(_ table: PortTable) {
         let guarded = table.ports.filter { $0.clients != nil && !$0.isForeign }
+        if !Firewall.changesHeaders { innerPorts = guarded.map { "\($0.protocol.word) . \($0.innerPort)" } }
         let numbers = Set(guarded.map(\.port))
         for port in table.ports where numbers.contains(port.port) {
             for address in port.foreignAddresses { ports.updateValue(nil, forKey: port.hostPort.at(.ipv4(address))) }
             if !port.binding.isWide { ports.updateValue(nil, forKey: port.hostPort) }
         }
         for port in guarded { ports.updateValue(port.clients, forKey: port.hostPort) }
+    }
+
+    /// The statements that mark a connection as checked.
+    private var marks: [String] {
+        if Firewall.changesHeaders { return ["ct state new ip ttl set \(Self.checkedTTL)"] }
+        if innerPorts.isEmpty { return [] }
+        // The host's table would masquerade loopback and hairpin connections with its own address.
+        return ["ip saddr { 127.0.0.0/8, \(NetworkLimits.hostAddress) }", "iifname \"\(NetworkLimits.hostLink)\""].map {
+            "\($0) meta l4proto . th dport \(Rulesets.set(innerPorts)) snat ip to \(Self.checkedSource)"
+        }
     }
 
     var ruleset: String {
@@ -64,9 +81,10 @@ struct ClientFilter: Hashable, Sendable {
             rules += (["iifname \"lo\"", "ct direction reply"] + list).map { "list\(index) \($0) accept" }
             rules.append("list\(index) \(RefusedTraffic.verdict)")
         }
-        rules.append("postrouting ip daddr \(NetworkLimits.nodeAddress) ct state new ip ttl set \(Self.checkedTTL)")
+        rules += marks.map { "postrouting ip daddr \(NetworkLimits.nodeAddress) \($0)" }
+        let (kind, priority) = Firewall.changesHeaders ? ("filter", "filter") : ("nat", "srcnat - 1")
         let hooks = [
-            ("postrouting", "{ type filter hook postrouting priority filter; policy accept; }"),
+            ("postrouting", "{ type \(kind) hook postrouting priority \(priority); policy accept; }"),
             ("prerouting", "{ type filter hook prerouting priority dstnat - 10; policy accept; }"),
             ("input", "{ type filter hook input priority filter - 1; policy accept; }"),
         ]
