@@ -38,7 +38,7 @@ class Trifles(GitCase):
         file["secrets"] = {"mail": {"file": self.write("mail", "").name}, "unused": {"file": "none"}}
         file["configs"] = {"other": {"external": True}}
         said = self.deploy(file).stderr
-        for text in ("compress", "max-file", "mail is empty", "earlier mount", "mode: host", ".expose", ".unused"):
+        for text in (" compress", "max-file", "mail is empty", "earlier mount", "mode: host", ".expose", ".unused"):
             self.assertEqual(said.count(text), 1, said)
         self.assertEqual(self.inside("cat /run/secrets/mail /d/mail"), "")
         for host in ("127.0.0.1", "127.0.0.2"):
@@ -49,6 +49,8 @@ class Trifles(GitCase):
     def test_mistakes_stay_refused(self) -> None:
         self.fails_with("cannot be read", self.deploy, web(secrets=["s"]) | {"secrets": {"s": {"file": "none"}}})
         self.fails_with("as external", self.deploy, web(secrets=["s"]) | {"secrets": {"s": {"external": True}}})
+        empty = web(secrets=["s"]) | {"secrets": {"s": {"environment": "TOKEN"}}}
+        self.fails_with("s is empty", self.deploy, empty, "--strict", TOKEN="")
         self.fails_with("max-sise", self.deploy, web(logging={"options": {"max-sise": "1m"}}))
         self.fails_with("network_mode: host", self.deploy, web(ports=["50000-54096:50000-54096/udp"]))
         self.fails_with("larger than 0", self.swarmctl, "secret", "create", self.name, self.write("empty", ""))

@@ -344,7 +344,11 @@ extension StackReader {
                 "\(object.path) has no content: write file, environment, content or external: true",
                 at: object.keyPlace)
         }
-        if data.isEmpty { diagnostics.warn("\(object.path) is empty", at: object.keyPlace, cause: .hint) }
+        if data.isEmpty {
+            // A CI service gives an empty variable for a secret that it lacks, so that counts for `--strict`.
+            let isOfVariable = object["environment"] != nil || object["content"]?.element.written != nil
+            diagnostics.warn("\(object.path) is empty", at: object.keyPlace, cause: isOfVariable ? .setting : .hint)
+        }
         guard data.count <= kind.limitBytes else {
             throw ComposeError(
                 "\(object.path) has \(data.count) bytes: a \(kind.rawValue) has at most \(kind.limitBytes)",
