@@ -82,8 +82,7 @@ struct TwoTeams: Sendable {
         let task = try await teams.fill()
         var place = ContainerPlace(containerID: "far", address: teams.workerSocket, node: workerID.description)
         (place.standing, place.knowsCallers) = (ContainerStanding(task), workerKnowsCallers)
-        var manager = teams.api(teams.cluster, teams.containers, remote: Worker(far: place))
-        (manager.buildKit, manager.backups, manager.curves) = (FakeBuildKit(), FakeBackups(), teams.curves)
+        let manager = teams.api(teams.cluster, teams.containers, remote: Worker(far: place))
         manager.remoteExecs.note(ByteBuffer(string: "{\"Id\":\"\(teams.farExec)\"}"), at: place)
         let worker = teams.api(
             FakeCluster(member: SwarmMembership(nodeID: workerID, state: .active)), teams.farContainers)
@@ -106,11 +105,12 @@ struct TwoTeams: Sendable {
     }
 
     private func api(_ cluster: FakeCluster, _ containers: FakeContainers, remote: Worker? = nil) -> EngineAPI {
-        EngineAPI(
+        let isManager = remote != nil
+        return EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
             files: FakeFiles(), networks: FakeNetworks(), remote: remote, builds: builds, metrics: metrics,
-            registry: registry,
-            endContainers: { [] })
+            registry: registry, backups: isManager ? FakeBackups() : nil, curves: isManager ? curves : nil,
+            buildKit: { _ in isManager ? FakeBuildKit() : nil }, endContainers: { [] })
     }
 
     private struct Worker: RemoteContainerPort {
