@@ -21,7 +21,9 @@ class Stack(LabCase):
     def site(self, own: str, others: int, **keys: Any) -> dict[str, Any]:
         keys["x-http"] = {"host": f"{self.name}.test", "port": 80}
         page = {"source": "page", "target": "/site/cgi-bin/index.cgi", "mode": 0o555}
-        file = self.file(command="httpd -f -h /site", configs=[page], environment={"OWN": own, "OTHERS": others}, **keys)
+        file = self.file(
+            command="httpd -f -h /site", configs=[page], environment={"OWN": own, "OTHERS": others}, **keys
+        )
         return file | {"configs": {"page": {"content": PAGE}}}
 
     def listed(self, part: str) -> str:
@@ -91,7 +93,9 @@ class TrueCauses(Stack):
 
     @slow
     def test_raised_limits_end_the_advice(self) -> None:
-        script = "dd if=/dev/zero of=/dev/null bs=64M count=1; (for i in $$(seq 20); do sleep 999 & done); exec sleep 999"
+        script = (
+            "dd if=/dev/zero of=/dev/null bs=64M count=1; (for i in $$(seq 20); do sleep 999 & done); exec sleep 999"
+        )
         self.deploy(self.file(command=["sh", "-c", script], mem_limit="32M", pids_limit=12))
         eventually(lambda: self.assertIn("--limit-pids", self.listed("Advice")))
         self.swarmctl("service", "update", "--limit-memory", "256M", "--limit-pids", "99", f"{self.name}_web")
