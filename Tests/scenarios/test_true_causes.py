@@ -139,6 +139,14 @@ class TrueCausesOnTwoNodes(Stack):
         eventually(lambda: self.assertIn("in use by another program on n2", self.listed("Advice")))
         self.assertEqual(self.listed("Problems"), "[]")
 
+    def test_first_request_reaches_a_confined_task(self) -> None:
+        file = self.site(f"{self.name}.test", 400, **{"x-egress": "none"}) | {"x-swarm-edition": 2027}
+        web = file["services"]["web"]
+        self.deploy(file)
+        web["environment"]["OWN"], web["command"] = "other", "sh -c 'httpd -f -h /site -p $$(hostname -i):80'"
+        self.fails_with("ALLOWED_HOSTS", self.deploy, file)
+        self.assertEqual(self.visit(self.name), 200)
+
     def test_probe_remembers_its_host_without_a_manager(self) -> None:
         keys = {"x-readiness": {"http": "80/", "interval": "1s"}, "volumes": [f"{self.folder}:/tmp"]}
         keys["deploy"] = {"placement": {"constraints": ["node.role == worker"]}}
