@@ -428,6 +428,12 @@ class DjangoMistakes(Site, Cell):
         self.deploy(self.file(WRONG_HOST | {"x-readiness": {"tcp": 8000}}))
         self.answers(400)
 
+    @slow
+    def test_probe_reaches_the_view_behind_a_redirect(self) -> None:
+        keys = variables(AT_START=f"{TO_HTTPS}; home = lambda request: HttpResponse(status=503)")
+        self.deploy(self.file(keys | {"x-readiness": {"http": "8000/"}}), "--detach")
+        eventually(lambda: self.assertIn("8000: 503", self.swarmctl("stack", "ps", "--no-trunc", self.name).text))
+
     def starve(self, keys: Keys, words: str, kind: str) -> None:
         """gunicorn's master outlives its workers, so the task neither fails nor answers."""
         path = self.write("starved.yml", self.file(keys))

@@ -134,6 +134,7 @@ extension ProblemSurvey {
             // After a rollback, only the task still lists the decrypted settings of its version.
             problem.details[0].outline = outline(of: update.message, quotedBytes: update.quotedBytes, about: task)
             if task.status.state == .failed { problem.task = id }
+            addFindings(about: [task], to: &problem)
         }
         if service.previousSpec == nil {
             problem.details += causeOfRollback(in: service.spec.stack, at: update.startedAt)
@@ -316,6 +317,11 @@ extension ProblemSurvey {
             problem.details.append(.init(text: "\(places): \(first.text)", outline: "\(places): \(outline)"))
         }
         if !rest.isEmpty { problem.details.append(.open("\(rest.count) more with other errors")) }
+        addFindings(about: tasks, to: &problem)
+    }
+
+    /// Adds the causes that the nodes have measured, and that the tasks' errors do not name.
+    private func addFindings(about tasks: [ClusterTask], to problem: inout Problem) {
         if tasks.contains(where: { $0.status.statedCause == .missingCheck }) {
             problem.details.append(
                 .open("the image cannot run the program of its health check: add it, or correct the check"))

@@ -19,9 +19,7 @@ struct FirstAnswerMonitor: Sendable {
         guard let request = record.task.spec.container.firstAnswer,
             let port = record.task.httpPorts(in: record.status.container)[request.port]
         else { return nil }
-        // Without these headers, frameworks refuse or redirect the request before they run the application's code.
-        let headers = ["Host": request.host, "X-Forwarded-Proto": "https"]
-        let http = Readiness.HTTP(port: port, path: request.path, headers: headers, statuses: [100...499])
+        let http = Readiness.HTTP(port: port, path: request.path, statuses: [100...499]).visiting(request.host)
         let probe = Readiness(.http(http), timeout: AgentLimits.firstAnswerTimeout)
         (self.port, address, askedAt) = (port, request.address, now)
         monitor = ReadinessMonitor(probe, isReady: false, now: now)

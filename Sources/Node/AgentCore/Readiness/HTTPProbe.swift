@@ -13,6 +13,15 @@ extension Readiness.HTTP {
         return Array("GET \(path) HTTP/1.1\r\n\(lines.joined())\r\n".utf8)
     }
 
+    /// The probe with a visitor's headers, without which frameworks refuse or redirect it before they run any view.
+    public func visiting(_ host: String) -> Self {
+        var probe = self
+        for (name, value) in ["Host": host, "X-Forwarded-Proto": "https"] {
+            if !headers.keys.contains(where: { $0.lowercased() == name.lowercased() }) { probe.headers[name] = value }
+        }
+        return probe
+    }
+
     /// - Parameter answer: the start of the response, including the whole status line.
     /// - Returns: nil if the task is ready, otherwise the reason.
     public func fault(in answer: [UInt8]) -> String? {

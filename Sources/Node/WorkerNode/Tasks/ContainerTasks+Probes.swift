@@ -25,8 +25,7 @@ extension ContainerTasks {
             case (.http(let http), .readiness(let hosts)):
                 var answer = ProbeAnswer(fault: "it was not asked")
                 for host in hosts where answer.mayDependOnHost {
-                    var named = http
-                    if let host { named.headers["Host"] = host }
+                    let named = host.map { http.visiting($0) } ?? http
                     let bytes = try await container.ask(
                         port: http.port, at: addresses(of: task), named.request, within: limit)
                     // The fault with the route's host says more than the refusal of localhost.
