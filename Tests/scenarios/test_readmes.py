@@ -169,6 +169,7 @@ class StackRuns(ReadmeCase):
         file["services"]["first"]["command"] = "true"
         self.assertEqual(self.run_in(file, "web", "echo", "ran").text, "ran")
 
+    @slow
     def test_a_missing_folder_is_created_for_the_later_service(self) -> None:
         file = {"services": {"web": service(volumes=["./data:/data"])}}
         self.run_in(file, "web", "sh", "-c", "echo generated >/data/config")
@@ -210,4 +211,6 @@ class StackRuns(ReadmeCase):
         file = {"services": {"db": db}, "volumes": {"data": {}}}
         self.run_in(file, "db", "touch", f"{folder}/first")
         self.deploy(file, "--detach")
-        self.fails_with("only one writer", self.run_in, file, "db", "touch", f"{folder}/second")
+        file["services"]["twin"] = db | {"profiles": ["tools"]}
+        for key in file["services"]:
+            self.fails_with(f"scale {self.name}_db=0", self.run_in, file, key, "touch", f"{folder}/second")

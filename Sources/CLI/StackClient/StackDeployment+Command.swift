@@ -93,7 +93,9 @@ extension StackDeployment {
             guard let fault else { continue }
             guard !dependency.isRequired else {
                 throw await engine.explained(
-                    CommandFailure("the command did not start: \(fault)\nTo run it regardless, add --no-deps."),
+                    CommandFailure(
+                        "the command did not start: \(fault)\nTo run it regardless, add --no-deps. To change a dependency "
+                            + "that runs, use `swarmctl stack deploy`."),
                     by: snapshot.culprits(among: facts.map { [$0.id] } ?? [], snapshot.requested))
             }
             engine.output.warning(fault)

@@ -32,7 +32,8 @@ extension ServiceFacts {
     public var servesCommands: Bool {
         if isAsleep || mode == .replicated(0) { return false }
         let current = tasks.filter(\.isCurrent)
-        if isScheduled || tasks.contains(where: { $0.isWanted && $0.state == .running }) { return true }
+        // A database that is not healthy yet may be recovering its data.
+        if isScheduled || tasks.contains(where: { [.starting, .running].contains($0.state) }) { return true }
         if restart.condition != .any, current.contains(where: { $0.state == .complete }) { return true }
         return !current.contains { $0.state.isTerminal } && current.contains { $0.state >= .assigned }
     }

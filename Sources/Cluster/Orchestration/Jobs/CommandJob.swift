@@ -171,14 +171,21 @@ extension ClusterTables {
             else { continue }
             // Agents compare the sources of rivals as they are written.
             let canWait = !source.contains("{{")
-            if spec.mode == .replicated(0), canWait {
+            // A service that is only in a client's files may mount the data of a deployed server.
+            let server = services.sorted.map(\.spec).first { other in
+                let theirs = other.task.container
+                return service.id == job.id && !other.mode.isJob && other.mode != .replicated(0)
+                    && theirs.mounts.contains { $0.nameOrPath == source && theirs.servesDatabase(at: $0.target) }
+            }
+            let writer = server ?? spec
+            if writer.mode == .replicated(0), canWait {
                 let others = services.sorted.filter { $0.isCommand && $0.spec.labels[CommandLease.label] == spec.name }
                 job.rivals = Set([service.id] + service.rivals + others.map(\.id)).subtracting([job.id]).sorted()
                 continue
             }
             job.spec.task.container.mounts[index].readOnly = true
             let stop =
-                canWait && spec.mode.kind == .replicated ? ", or first `swarmctl service scale \(spec.name)=0`" : ""
+                canWait && writer.mode.kind == .replicated ? ", or first `swarmctl service scale \(writer.name)=0`" : ""
             warnings.append(
                 "\(mount.target) is read-only, because it takes only one writer: to write there, use `swarmctl exec`\(stop)"
             )
