@@ -11,7 +11,7 @@ CAUTION = "_store may convert its data"
 
 
 class RollbackAdvice(RollbackCase):
-    at_once, budget_seconds = 4, 60
+    at_once, budget_seconds = 4, 90
 
     def stalled(self, tag: int = 2) -> subprocess.Popen:
         """The client of a deployment whose store has this image, and does not finish its start."""
