@@ -27,6 +27,7 @@ WORDS = {"run": "image", "create": "image", "exec": "container", "top": "contain
 SYNOPSES = {
     "run": "IMAGE [COMMAND] [ARGUMENT ...]", "create": "IMAGE [COMMAND] [ARGUMENT ...]",
     "exec": "CONTAINER COMMAND [ARGUMENT ...]", "top": "CONTAINER [OPTION ...]",
+    "stack run": "SERVICE [COMMAND] [ARGUMENT ...]",
 }
 SECTIONS = {"swarmd": "8"}
 FILES = {
@@ -65,6 +66,11 @@ class Command:
         for command in self.commands:
             yield from command.all()
 
+    def verb(self):
+        """Its key in WORDS and SYNOPSES."""
+        grouped = " ".join(self.path[-2:])
+        return grouped if grouped in SYNOPSES else self.path[-1]
+
     def kind(self):
         """What its first argument is: a key of LISTS, "file", its choices, or nothing."""
         if not self.words:
@@ -74,7 +80,7 @@ class Command:
             return choices(word)
         name = (word.get("valueName") or "").split("=")[0].split("-")[0]
         if name in ("words", "command"):
-            return WORDS.get(self.path[-1], "")
+            return WORDS.get(self.verb(), "")
         if name in NAMED_AFTER_GROUP and len(self.path) > 2:
             return self.path[1] if self.path[1] in LISTS and self.path[-1] != "create" else ""
         single = name[:-1] if name.endswith("s") else name
@@ -138,8 +144,8 @@ def prose(text):
 def synopsis(command):
     parts = ["[OPTIONS]"] if command.options else []
     for word in command.words:
-        if word.get("valueName") == "words" and command.path[-1] in SYNOPSES:
-            parts.append(SYNOPSES[command.path[-1]])
+        if word.get("valueName") == "words" and command.verb() in SYNOPSES:
+            parts.append(SYNOPSES[command.verb()])
             continue
         text = (word.get("valueName") or "argument").upper() + (" ..." if word.get("isRepeating") else "")
         parts.append(f"[{text}]" if word.get("isOptional") else text)
