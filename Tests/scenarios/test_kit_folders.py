@@ -111,8 +111,10 @@ class ContainersFolders(FolderCase):
         self.on("n2", "sh", "-c", f"echo setting >{self.disk}/app.conf")
         place = {"placement": {"constraints": ["node.hostname==n2"]}}
         self.release({"app": writer("true", "../disk/app.conf:/app.conf:ro", deploy=place)})
+        self.container("removed", "true", self.project, f"{self.write('project/left/file', 'kept').parent}:/data")
         self.create()
-        [volume] = self.uploaded() - {"data", "claimed"}
+        [volume] = self.uploaded() - {"data", "claimed", "left"}
+        self.swarmctl("rm", "--force", "removed")
         # A state keeps the files of a node that is away.
         self.kill("n2")
         self.fails_with("claimed on n2 is not backed up", self.swarmctl, "kit", "backup")
@@ -125,6 +127,7 @@ class ContainersFolders(FolderCase):
         first = len(self.on("n1", "cat", f"/var/lib/swarm/volumes/{volume}/_data/lines").stdout)
         second = len((self.project / "data/lines").read_text())
         self.assertTrue(0 < second <= first <= second + 1, (first, second))
+        self.assertEqual((self.project / "left/file").read_text(), "kept")
         self.join("n2")
         self.becomes(lambda: self.swarmctl("exec", "shop_app.1", "cat", "/app.conf").text, "setting")
         self.swarmctl("volume", "restore", f"n2/{self.disk}/claimed")
