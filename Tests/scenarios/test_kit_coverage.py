@@ -44,7 +44,7 @@ class KitCoverage(CoverageCase):
     budget_seconds = 90
 
     def test_a_volume_and_a_created_bind_show_one_moment(self) -> None:
-        created, made = self.folder / "new, 1", self.folder / "made"
+        created, made = self.folder / "new, 1", self.folder.with_name("outside-the-project")
         made.mkdir()
         mounts = ("data:/first", f"{created}:/second", f"{made}:/made", "cache:/cache")
         volumes = {"data": {}, "cache": {"x-backup": False}}
