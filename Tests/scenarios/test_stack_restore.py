@@ -87,9 +87,6 @@ class UnusualStackRestores(RestoreCase):
     def tearDown(self) -> None:
         self.swarmctl("stack", "rm", self.name)
 
-    def phase(self) -> str:
-        return self.bed.get(f"/stacks/{self.name}/restore")[-1]["Status"]
-
     def test_leader_dies_while_the_stack_is_stopped(self) -> None:
         stubborn = SLEEPER | {"init": False, "stop_grace_period": "5s", "deploy": {"mode": "global"}}
         self.release(1, {"x-standby": "5s"}, node="", stubborn=stubborn, inner=SLEEPER | {"volumes": ["/inner"]})
@@ -100,7 +97,7 @@ class UnusualStackRestores(RestoreCase):
         self.shell("echo new >/inner/row", "inner")
         self.restore("--at", then, "--detach")
         self.becomes(lambda: self.tasks(f"{self.name}_web"), [])
-        self.assertIn("Stopping", self.phase())
+        self.assertIn("Stopping", self.bed.get(f"/stacks/{self.name}/restore")[-1]["Status"])
         self.kill("n1")
         self.start("n1")
         self.becomes(self.content, "1 old old")
@@ -151,6 +148,7 @@ class MovedRepository(RestoreCase):
 
     def test_copy_brings_all_back_and_names_the_migration(self) -> None:
         self.swarmctl("leave", node="n2")
+        self.swarmctl("node", "rm", "--force", "n2")
         old, copy = self.bed.work / "repository", self.folder / "copy"
         self.write("app/Dockerfile", f"FROM {IMAGE}\nRUN touch /built")
         built = SLEEPER | {"image": "own:1", "build": "app"}
@@ -181,6 +179,8 @@ class MovedRepository(RestoreCase):
         self.follow("service run", restored, "n2")
         self.assertEqual(self.content("n2"), "2 old old")
         self.assertIn("own:1", [tag for row in self.bed.get("/images/json", "n2") for tag in row["RepoTags"] or []])
+        file = (self.folder / f"{self.name}.yml").read_text()
+        self.deploy(file.replace(str(old), str(copy)), node="n2")
         self.follow("kit create", restored, "n2")
         self.swarmctl("kit", "restore", "kit.new", "--dry-run", node="n2")
 
@@ -204,6 +204,7 @@ class KitWithSFTP(RestoreCase):
 
     def test_kit_holds_the_login_from_roots_files(self) -> None:
         self.swarmctl("leave", node="n2")
+        self.swarmctl("node", "rm", "--force", "n2")
         keys = "IdentityFile ~/.ssh/wrong\nIdentityFile ~/.ssh/right\n"
         self.write("ssh/config", f"Host nas\nHostName {self.host_address}\nPort 2201\n{keys}").chmod(0o600)
         for name in ("host", "other", "ssh/wrong", "ssh/right"):
