@@ -120,14 +120,14 @@ const stories = {
   async restore() {
     await see("[aria-label=Backups] table", "Restore stack");
     all("[aria-label=Backups] table button")[0].click();
-    await see("dialog", `${stack}_data on n1`);
+    await see(".cost", `${stack}_data on n1`);
     await check("dialog");
     await confirmWith("Restore", `swarmctl stack restore ${stack} --at`);
     await see("#notice", "To undo this");
   },
   async undo() {
     await press("Undo restore");
-    await see("dialog", `${stack}_data on n1`);
+    await see(".cost", `${stack}_data on n1`);
     await confirmWith("Undo", `swarmctl stack restore ${stack} --undo`);
   },
   async backups() {
