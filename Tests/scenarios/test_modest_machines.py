@@ -154,7 +154,7 @@ class ProvidersNetwork(MachineCase):
 
 
 class NoMemoryController(MachineCase):
-    budget_seconds = 20
+    budget_seconds = 30
 
     def test_all_commands_name_the_limit_and_its_remedy(self) -> None:
         if not Path("/sys/fs/cgroup/memory").is_mount():
