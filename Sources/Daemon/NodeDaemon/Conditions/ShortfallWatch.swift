@@ -23,7 +23,7 @@ final class ShortfallWatch: Sendable {
         let options = ["cpu": "cpus", "memory": "memory", "pids": "pids-limit"]
         var found = Shortfall.ofLimits(
             controllers: Set(options.filter { !missing.contains($0.value) }.keys),
-            isNested: File.exists("/run/systemd/container"))
+            isNested: OuterNamespace.current != nil || File.exists("/run/systemd/container"))
         found += Shortfall.ofUserNamespaces(
             kernel: (try? File.readText("/proc/sys/kernel/osrelease")) ?? "",
             maximum: (try? File.readText("/proc/sys/user/max_user_namespaces")).flatMap { Int64($0.dropLast()) },
@@ -38,7 +38,11 @@ final class ShortfallWatch: Sendable {
         var retryTime = Clock.now + Self.retryInterval
         while (try? await PollTimer.wait(Self.interval)) != nil {
             if Clock.now >= retryTime {
-                if ofMachine.withLock({ !$0.isEmpty }) { await measureMachine(runtime) }
+                // Controllers and nesting change only with a reboot.
+                let kinds = ofMachine.withLock { $0.map(\.kind) }
+                let mayChange =
+                    kinds.contains(.egressRules) || kinds.contains(.userNamespace) && OuterNamespace.current == nil
+                if mayChange { await measureMachine(runtime) }
                 survey.forgetFindings()
                 retryTime = Clock.now + Self.retryInterval
             }
