@@ -358,6 +358,7 @@ WITHOUT_ROW = {
     "swarm.http.forward-auth": "it relates two services: test_enforcement.py",
     "swarm.http-option": "they show only in HTTP answers: test_route_options.py",
     "swarm.apparmor.required": "it only keeps a task from starting: test_containment.py",
+    "swarm.optional-egress": "it shows only on a kernel that cannot filter: test_modest_machines.py",
     "swarm.protection": "settings of the cluster: test_enforcement.py, Tests/machines/apparmor",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
     "swarm.volume swarm.stack swarm.macvlan swarm.ipv6": "the product sets them",
