@@ -194,7 +194,8 @@ extension EngineAPI {
                     HistoryID(value: cluster.freshID()), rollbackOf: name, to: plan?.target.number ?? 0,
                     by: before.storedAuthor(caller, ofStack: name, now: now), at: now)
                 // An error would make the caller repeat a rollback that has happened, and so undo it.
-                do { _ = try await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now())) } catch {
+                do { _ = try await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now())) } catch
+                {
                     warn("the history of \(name) may lack its rollback: \(error)")
                 }
             }
