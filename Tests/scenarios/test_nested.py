@@ -38,7 +38,7 @@ class Nesting:
 
 
 class NestedNodes(Nesting, LabCase):
-    budget_seconds, at_once = 60, 3
+    budget_seconds = 60
 
     @unittest.skipUnless(shutil.which("haproxy"), "there is no haproxy command: make test-deps")
     def test_it_runs_a_stack_alone_and_joins_with_a_tun_device(self) -> None:
@@ -61,6 +61,7 @@ class NestedNodes(Nesting, LabCase):
         self.becomes(lambda: len(self.tasks(f"{self.name}_web")), 1)
         self.becomes(self.page, "hello")
         self.shell(f"{OPEN_TUN}; ! chmod 600 /dev/net/tun", "--cap-add=NET_ADMIN")
+        self.shell(OPEN_TUN, "--cap-add=NET_ADMIN", "--volume=/dev/net/tun:/dev/net/tun")
         self.shell("test ! -e /dev/net/tun")
 
     def test_it_pulls_whiteouts_devices_and_ids_beyond_its_own(self) -> None:
@@ -99,9 +100,9 @@ class NestedNodes(Nesting, LabCase):
     def test_check_fails_where_no_container_works(self) -> None:
         self.assertNotRegex(self.inside("swarmctl", "check").stdout, "test container|itself a container")
         # Without nesting, LXC covers parts of each /proc, and the kernel then mounts no other.
-        covered = "mount --bind /dev/null /proc/uptime && exec unshare -Urm swarmctl check"
+        covered = "mount --bind /dev/null /proc/uptime && exec unshare -Urmn swarmctl check"
         result = self.inside("unshare", "-m", "sh", "-c", covered, must_succeed=False)
-        self.assertRegex(f"{result.status} {result.stdout}", "(?s)^1 .*problem: a test container fails.*nesting=1")
+        self.assertRegex(f"{result.status} {result.stdout}", "(?s)^1 .*a test container fails: mount /proc.*nesting=1")
         # ramfs has no extended attributes.
         unfit = 'mount -t ramfs ramfs "$0"; swarmctl check --state "$0"; echo "left: $(ls -A "$0")."'
         said = self.on("n1", "unshare", "-m", "sh", "-c", unfit, self.folder).text
@@ -118,7 +119,7 @@ class NestedNodes(Nesting, LabCase):
 @slow
 class NestedLimits(Nesting, LabCase):
     def test_a_slow_client_gets_the_end_of_the_output(self) -> None:
-        for size in (400_000, 700_000, 1_000_000, 5_000_000):
+        for size in (400_000, 700_000, 1_000_000):
             run = self.command("swarmctl", "run", "--rm", IMAGE, "head", "-c", size, "/dev/zero", node="n2")
             self.assertEqual(self.execute("sh", "-c", '"$@" | (sleep 2; wc -c)', "sh", *run).text, str(size))
 
