@@ -16,7 +16,8 @@ package struct PortConflict {
     package static func all(of spec: ServiceSpec, _ ports: [PortConfig], on nodes: [Node], in tables: ClusterTables)
         -> [PortConflict]
     {
-        ports.filter { $0.mode == .ingress }.compactMap { PortConflict($0, of: spec.name, nodes, tables) }
+        if spec.mode == .replicated(0) { return [] }
+        return ports.filter { $0.mode == .ingress }.compactMap { PortConflict($0, of: spec.name, nodes, tables) }
     }
 
     /// Empty unless a node reports a taken port.

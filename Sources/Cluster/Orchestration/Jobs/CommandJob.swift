@@ -163,24 +163,29 @@ extension ClusterTables {
     fileprivate func keepOneWriter(of service: Service, beside job: inout Service) -> [String] {
         let (spec, container) = (service.spec, service.spec.task.container)
         if spec.sharesVolumes { return [] }
+        let isUndeployed = service.id == job.id
         var warnings: [String] = []
         for (index, mount) in container.mounts.enumerated() where !mount.readOnly {
             let source = mount.nameOrPath
-            guard !source.isEmpty,
-                container.servesDatabase(at: mount.target) || spec.standbyInterval != nil && mount.folderName != nil
-            else { continue }
+            let isDatabase =
+                container.servesDatabase(at: mount.target)
+                || isUndeployed && job.spec.task.container.servesDatabase(at: mount.target)
+            guard !source.isEmpty, isDatabase || spec.standbyInterval != nil && mount.folderName != nil else {
+                continue
+            }
             // Agents compare the sources of rivals as they are written.
             let canWait = !source.contains("{{")
             // A service that is only in a client's files may mount the data of a deployed server.
-            let server = services.sorted.map(\.spec).first { other in
-                let theirs = other.task.container
-                return service.id == job.id && !other.mode.isJob && other.mode != .replicated(0)
+            let servers = services.sorted.filter { other in
+                let theirs = other.spec.task.container
+                return isUndeployed && !other.spec.mode.isJob
                     && theirs.mounts.contains { $0.nameOrPath == source && theirs.servesDatabase(at: $0.target) }
             }
-            let writer = server ?? spec
+            let writer = servers.first { $0.spec.mode != .replicated(0) }?.spec ?? spec
             if writer.mode == .replicated(0), canWait {
                 let others = services.sorted.filter { $0.isCommand && $0.spec.labels[CommandLease.label] == spec.name }
-                job.rivals = Set([service.id] + service.rivals + others.map(\.id)).subtracting([job.id]).sorted()
+                let rivals = Set((others + servers + [service]).map(\.id)).union(service.rivals).union(job.rivals)
+                job.rivals = rivals.subtracting([job.id]).sorted()
                 continue
             }
             job.spec.task.container.mounts[index].readOnly = true

@@ -126,6 +126,17 @@ public struct VolumeRivals {
                 partners.append(other.id)
             }
         }
+        // `stack run` may have opened a database before its first deployment.
+        for other in future.values where other.job?.lease?.service == other.id {
+            let (own, theirs) = (service.spec.task.container, other.spec.task.container)
+            let pairs = shared(other.spec.task).filter { own.servesDatabase(in: $0.own) }
+            if !pairs.isEmpty,
+                other.spec.labels[CommandLease.label] == service.spec.name
+                    || pairs.contains(where: { theirs.servesDatabase(in: $0.other) })
+            {
+                rivals.insert(other.id)
+            }
+        }
         // The last tasks of services that are removed, or have given the volume up.
         tables.tasks.forEachUnordered { task in
             guard !task.status.state.isTerminal, task.serviceID != service.id, !shared(task.spec).isEmpty else {
