@@ -60,6 +60,9 @@ class NamesOfContainers(ReadmeCase):
         self.begin({"a": service(container_name="twice"), "b": service(who="name", container_name="keyed")})
         self.begin({"keyed": service(who="key", container_name="twice")}, stack=other)
         self.becomes(lambda: self.swarmctl("exec", "keyed", "cat", "/tmp/who", cwd="/").text, "key")
+        for words in (("exec", "keyed", "true"), ("logs", "keyed"), ("cp", "keyed:/tmp/who", self.folder / "who")):
+            self.assertIn(f"write {self.name}_b for that one", self.swarmctl(*words, cwd="/").stderr)
+        self.assertNotIn("container_name", self.swarmctl("exec", f"{other}_keyed", "true").stderr)
         # In a stack's folder, the keys of other stacks do not count.
         self.becomes(lambda: self.who("keyed", "swarmctl"), "name")
         for client in CLIENTS:
@@ -148,6 +151,10 @@ class StackRuns(ReadmeCase):
         self.assertEqual(self.run_in(file, "n2", "sh", "-c", "echo $NEW $(cat /tmp/who)").text, "yes n2")
         self.assertEqual([self.ids(node) for node in nodes], before)
         self.assertEqual(self.deployed(), ["helper", *nodes])
+
+    def test_a_renamed_service_runs_by_its_written_key(self) -> None:
+        file = {"services": {"_set.up": service(profiles=["tools"])}}
+        self.assertEqual(self.run_in(file, "_set.up", "echo", "ran").text, "ran")
 
     def test_the_options_of_compose(self) -> None:
         file = {"services": {"db": service(), "web": service(depends_on=["db"])}}

@@ -55,6 +55,29 @@ class Trifles(GitCase):
         self.fails_with("network_mode: host", self.deploy, web(ports=["50000-54096:50000-54096/udp"]))
         self.fails_with("larger than 0", self.swarmctl, "secret", "create", self.name, self.write("empty", ""))
 
+    def test_deployed_content_is_not_emptied_by_accident(self) -> None:
+        file = web(secrets=["s"], configs=["c"], deploy={"replicas": 0})
+        file |= {"secrets": {"s": {"environment": "TOKEN"}}, "configs": {"c": {"file": self.write("c", "full").name}}}
+        self.deploy(file, TOKEN="full")
+        before = self.bed.get(f"/services/{self.name}_web")["Spec"]
+        self.fails_with(f"secret {self.name}_s would become empty", self.deploy, file, TOKEN="")
+        self.write("c", "")
+        self.fails_with(f"config {self.name}_c would become empty", self.deploy, file, TOKEN="other")
+        self.assertEqual(self.bed.get(f"/services/{self.name}_web")["Spec"], before)
+        self.deploy(file, "--allow-loss", TOKEN="")
+        file["configs"]["c"]["name"] = f"{self.name}_renamed"
+        self.deploy(file, TOKEN="")
+
+    def test_env_files_may_have_comments_in_another_encoding(self) -> None:
+        self.write("other.yml", json.dumps(web(environment=["A=${WORD}"])))
+        (self.folder / ".env").write_bytes(b"# caf\xe9\nCOMPOSE_FILE=other.yml\nWORD=arrived\n")
+        self.assertIn("arrived", self.swarmctl("stack", "config").stdout)
+        named = (self.folder / ".env").replace(self.folder / "named.env")
+        words = ("stack", "config", "-c", "other.yml", "--env-file", named)
+        self.assertIn("arrived", self.swarmctl(*words).stdout)
+        named.write_bytes(b"WORD=caf\xe9\n")
+        self.fails_with("not UTF-8", self.swarmctl, *words)
+
     def test_other_clients_hear_of_an_ignored_log_option(self) -> None:
         options = ("--log-driver=json-file", "--log-opt=compress=true", IMAGE, "true")
         for verb in (["run", "--rm"], ["service", "create", "-d", "--replicas=0", "--no-resolve-image"]):

@@ -317,7 +317,8 @@ extension ComposeLoader {
         var added: [String: String] = [:]
         for file in files {
             let opened = try open(file, isVariables: true, at: Place(file: file.name), &diagnostics).file
-            guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(opened?.bytes ?? file.bytes)
+            guard file.bytes.count <= ComposeLimits.fileBytes,
+                let text = FileText.decoded(envFile: opened?.bytes ?? file.bytes)
             else {
                 let fault = ComposeError(
                     "not UTF-8 text of at most \(ComposeLimits.fileBytes) bytes", at: Place(file: file.name))

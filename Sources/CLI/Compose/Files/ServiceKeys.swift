@@ -1,15 +1,21 @@
 /// Renames the services whose keys only Compose allows, such as `laravel.test`. The former key stays a host name.
-enum ServiceKeys {
+package enum ServiceKeys {
+    /// The key that a plan has for the written one.
+    package static func name(for key: String) -> String {
+        var name = key.replacing(".", with: "-").drop { "-_".contains($0) }
+        while let last = name.last, "-_".contains(last) { name.removeLast() }
+        return String(name)
+    }
+
     static func adapt(in root: inout Element, _ diagnostics: inout Diagnostics) throws(ComposeError) {
         let services = try Field(root: root)["services"]?.members() ?? []
         var taken = Set(services.map(\.key))
         var names: [String: String] = [:]
         for service in services where !Names.isLabel(service.key) {
-            var name = service.key.replacing(".", with: "-").drop { "-_".contains($0) }
-            while let last = name.last, "-_".contains(last) { name.removeLast() }
+            let name = Self.name(for: service.key)
             // The service's reader refuses the other keys.
-            guard Names.isLabel(String(name)), taken.insert(String(name)).inserted else { continue }
-            names[service.key] = String(name)
+            guard Names.isLabel(name), taken.insert(name).inserted else { continue }
+            names[service.key] = name
             diagnostics.warn(
                 "the service \(service.key) is named \(name) here; its networks know it by both names",
                 at: service.keyPlace, cause: .hint)

@@ -356,8 +356,7 @@ extension StackReader {
         }
         let isVersioned = try givenName(object) == nil
         var name = try objectName(object, kind: kind.rawValue)
-        // A template gets a different version than the same bytes as plain content.
-        let version = ContentVersion.of(salt + (isTemplate ? Array("template ".utf8) + data : data))
+        let version = ContentVersion.of(data, salt: salt, isTemplate: isTemplate)
         if !isVersioned {
             objectLabels[StackLabels.content] = version
         } else {

@@ -240,7 +240,7 @@ extension ComposeLoader {
     {
         var diagnostics = Diagnostics()
         let found = try? DotEnvironment.parse(
-            FileText.decoded(bytes) ?? "", file: ".env", environment: environment, diagnostics: &diagnostics,
+            FileText.decoded(envFile: bytes) ?? "", file: ".env", environment: environment, diagnostics: &diagnostics,
             skipsFaults: true)
         return found ?? [:]
     }

@@ -7,7 +7,7 @@ import SwarmClient
 struct DeploymentReview {
     /// They change no exit code.
     var notices: [String] = []
-    /// The losses that an ignored part of the files causes.
+    /// The losses that an ignored part of the files, or an emptied secret or config, causes.
     var refusals: [String] = []
     /// The volumes whose former writer must stop first. Without `--prune`, they refuse the deployment.
     var handovers: [VolumeSuccession.Handover] = []
@@ -99,6 +99,9 @@ extension StackDeployment {
             !renamings.contains { $0.explains(loss) }
         }
         review.add(losses, by: plan, isAllowed: policy.overrides.loss)
+        if !policy.overrides.loss {
+            review.refusals += emptied(plan.secrets, .secrets) + emptied(plan.configs, .configs)
+        }
         review.renamings = renamings
         for renaming in renamings {
             // The managers decide whether the task waits, and say so in their answer to the update.

@@ -131,13 +131,14 @@ extension EngineClient {
     ///
     /// - Throws: ``CommandFailure`` if several stacks have it, and none of them is the folder's.
     func onlyService(withKey key: String, for use: KeyUse = .read) async throws -> Docker.Service? {
-        var found = try await services(withKey: key)
+        let all = try await stackServices()
+        var found = Self.services(withKey: key, among: all)
         if use != .change, found.count > (use == .read ? 1 : 0) {
             let stack = try? ComposeOptions.stackOfWorkingDirectory()?.name
             let own = found.filter { $0.stack == stack }
             if !own.isEmpty || use == .inspect {
                 found = own
-            } else if use == .execute, try await stackServices().contains(where: { $0.stack == stack }) {
+            } else if use == .execute, all.contains(where: { $0.stack == stack }) {
                 return nil
             }
         }
@@ -145,8 +146,15 @@ extension EngineClient {
         guard found.count <= 1 else {
             throw CommandFailure("service \(key) is in several stacks: use one of the names \(names)")
         }
-        if !found.isEmpty { Console.error("Using service \(names) for \(key)") }
-        return found.first
+        guard let service = found.first else { return nil }
+        Console.error("Using service \(names) for \(key)")
+        if service.containerName != key {
+            for other in all where other.containerName == key {
+                let name = other.Spec.Name ?? other.ID
+                Console.warning("\(key) is also the container_name of another service: write \(name) for that one")
+            }
+        }
+        return service
     }
 
     /// Finds the tasks of one replica by `shop_web.2` or `web.2`, or one task by `shop_web.2.ID` with a prefix of its ID.
@@ -184,7 +192,11 @@ extension EngineClient {
 
     /// Sorted by name.
     private func services(withKey key: String) async throws -> [Docker.Service] {
-        let found = try await stackServices().filter { service in
+        Self.services(withKey: key, among: try await stackServices())
+    }
+
+    private static func services(withKey key: String, among all: [Docker.Service]) -> [Docker.Service] {
+        let found = all.filter { service in
             guard let stack = service.stack else { return false }
             return service.Spec.Name == "\(stack)_\(key)"
         }
@@ -198,6 +210,7 @@ extension EngineClient {
 
 extension Docker.Service {
     fileprivate var stack: String? { Spec.Labels?[StackLabels.namespace] }
+    fileprivate var containerName: String? { Spec.Labels?[ServiceSpec.containerNameLabel] }
 }
 
 extension CommandFailure {

@@ -94,7 +94,9 @@ extension StackPreview {
 /// The options that override the refusals of a deployment's review.
 struct ReviewOptions: ParsableArguments {
     @Flag(
-        help: "Deploy even if an ignored key, such as a misspelt one, takes away a volume, host name, port or service")
+        help:
+            "Deploy even if an ignored key takes away a volume, host name, port or service, or a secret or config becomes empty"
+    )
     var allowLoss = false
     @Flag(help: "Let a new service write to a volume together with a service of the stack that is not in the files")
     var allowSharedVolumes = false

@@ -67,8 +67,7 @@ struct StackRun: ProgramCommand, WaitingCommand {
         var engine = client
         // Standard output belongs to the command.
         engine.output = CommandOutput { Console.write(bytes: $0.utf8, toError: true) }
-        // The loader spells a key such as laravel.test with a hyphen.
-        let (written, key) = (words[0], words[0].replacing(".", with: "-"))
+        let (written, key) = (words[0], ServiceKeys.name(for: words[0]))
         let request = try container.request(Array(words.dropFirst(words.dropFirst().first == "--" ? 2 : 1)))
         let limit = try WaitOptions.parse(timeout.map { ["--timeout=\($0)"] } ?? []).limit()
         let plan = try await files.plan(
