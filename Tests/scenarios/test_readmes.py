@@ -221,3 +221,22 @@ class StackRuns(ReadmeCase):
         file["services"]["twin"] = db | {"profiles": ["tools"]}
         for key in file["services"]:
             self.fails_with(f"scale {self.name}_db=0", self.run_in, file, key, "touch", f"{folder}/second")
+
+    @slow
+    def test_a_first_deployment_waits_for_a_command_on_its_database(self) -> None:
+        self.docker("tag", IMAGE, "postgres:16")
+        db = service("n1", image="postgres:16", volumes=["data:/var/lib/postgresql/data"], command="postgres")
+        file = {"services": {"db": db}, "volumes": {"data": {}}}
+        words = self.words(file, f"-p{self.port}:80", "db", "sh", "-c", "httpd -h /www; cat")
+        client = self.spawn(self.command("swarmctl", *words))
+        self.becomes(self.page, "hello")
+        self.deploy(file, "--detach")
+
+        def states() -> str:
+            return self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_db").text
+
+        self.becomes(lambda: f"{self.name}_db_run-" in states(), True)
+        self.assertNotIn("Failed", states())
+        client.communicate(b"", TIMEOUT_SECONDS)
+        # The image has no server, so a task that starts fails.
+        self.becomes(lambda: "Failed" in states(), True)
