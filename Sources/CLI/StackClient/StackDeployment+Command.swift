@@ -12,6 +12,7 @@ extension StackDeployment {
     package mutating func createCommand(_ request: Docker.ServiceRunRequest, of key: String, startsDependencies: Bool)
         async throws -> Docker.Created
     {
+        try await warnOfOtherName()
         // A folder's place depends on all services that bind it.
         try await placeFolders()
         if let refusal = folderRefusals?.first {
@@ -45,6 +46,21 @@ extension StackDeployment {
         let query = leavesImageToManagers(spec.name) ? [("resolveImage", "true")] : []
         let headers = try policy.registry.headers(for: spec.task.container.image)
         return try await engine.newer { try await engine.post(["services", "run"], query, request, headers: headers) }
+    }
+
+    /// After `stack deploy NAME`, a command without that name would work on new, empty volumes.
+    private func warnOfOtherName() async throws {
+        guard plan.noteOnName != nil else { return }
+        let specs = try await engine.get(["services"], as: [Docker.Service].self).map(\.Spec)
+        let stacks = Dictionary(grouping: specs) { $0.Labels?[ClusterTask.stackLabel] ?? "" }
+        guard stacks[plan.name] == nil else { return }
+        for (stack, deployed) in stacks.sorted(by: { $0.key < $1.key }) {
+            let names: [String?] = plan.services.map { "\(stack)_\($0.key)" }
+            guard deployed.allSatisfy({ names.contains($0.Name) }) else { continue }
+            engine.output.warning(
+                "stack \(plan.name) is not deployed, and has volumes of its own: if you mean \(stack), add --stack \(stack)"
+            )
+        }
     }
 
     /// Deploys dependencies whose images and files are ready.

@@ -32,8 +32,9 @@ extension ServiceFacts {
     public var servesCommands: Bool {
         if isAsleep || mode == .replicated(0) { return false }
         let current = tasks.filter(\.isCurrent)
-        // A database that is not healthy yet may be recovering its data.
-        if isScheduled || tasks.contains(where: { [.starting, .running].contains($0.state) }) { return true }
+        if isScheduled || tasks.contains(where: { $0.state == .running }) { return true }
+        // A database that is not healthy yet may be recovering from a crash. If it keeps failing, the files may mend it.
+        if tasks.contains(where: { $0.state == .starting }) { return current.count { $0.state == .failed } <= 1 }
         if restart.condition != .any, current.contains(where: { $0.state == .complete }) { return true }
         return !current.contains { $0.state.isTerminal } && current.contains { $0.state >= .assigned }
     }
