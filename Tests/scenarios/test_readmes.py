@@ -240,3 +240,24 @@ class StackRuns(ReadmeCase):
         client.communicate(b"", TIMEOUT_SECONDS)
         # The image has no server, so a task that starts fails.
         self.becomes(lambda: "Failed" in states(), True)
+
+    @slow
+    def test_corrected_files_replace_a_dependency_that_keeps_failing(self) -> None:
+        db = service(healthcheck={"test": "wget -qO- 127.0.0.1", "interval": "0.3s", "start_period": "1m"})
+        web = service(depends_on={"db": {"condition": "service_healthy"}})
+        self.deploy({"services": {"db": db | {"command": "sh -c 'sleep 4; exit 1'"}}}, "--detach")
+
+        def is_starting_again() -> bool:
+            states = self.swarmctl("service", "ps", f"{self.name}_db").text
+            return states.count("Failed") > 1 and "Starting" in states
+
+        self.becomes(is_starting_again, True)
+        self.assertEqual(self.run_in({"services": {"db": db, "web": web}}, "web", "echo", "done").text, "done")
+
+    @slow
+    def test_a_stack_of_the_same_services_is_named(self) -> None:
+        services = {"rare": service()}
+        self.begin(services)
+        path = self.write("unnamed.yml", {"name": f"{self.name}x", "services": services})
+        result = self.swarmctl("stack", "run", "-c", path, "--pull=never", "rare", "true", input="")
+        self.assertIn(f"add --stack {self.name}\n", result.stderr)
