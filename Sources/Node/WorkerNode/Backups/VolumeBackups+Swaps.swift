@@ -20,7 +20,8 @@ extension VolumeBackups {
             }
             try await OwnThread.run("restore") { try folder.swap(for: source, keepingAs: aside) }
         }
-        let (hasSource, hasAside) = (try await exists(order.source), try await exists(order.aside))
+        let hasSource = try await exists(order.source)
+        let hasAside = try await exists(order.aside)
         switch order.action {
         case .download where !hasSource && !order.snapshot.isEmpty:
             try await OwnThread.run("restore") { try folder?.checkReplaceable() }
