@@ -243,7 +243,8 @@ class StackRuns(ReadmeCase):
 
     @slow
     def test_corrected_files_replace_a_dependency_that_keeps_failing(self) -> None:
-        db = service(healthcheck={"test": "wget -qO- 127.0.0.1", "interval": "0.3s", "start_period": "1m"})
+        health = {"test": "wget -qO- 127.0.0.1", "interval": "0.3s", "start_period": "1m"}
+        db = service(command="httpd -f -h /www", healthcheck=health)
         web = service(depends_on={"db": {"condition": "service_healthy"}})
         self.deploy({"services": {"db": db | {"command": "sh -c 'sleep 4; exit 1'"}}}, "--detach")
 
