@@ -35,19 +35,15 @@ let settings = language + (Context.environment["PUBLIC_IMPORTS"] == "1" ? public
 enum Optimization {
     /// For hot code: what runs for each packet, byte, task or element of a long list.
     case speed
-    /// For cold code, which mostly waits for the kernel or the network. It gets no copies of generic functions for its own
-    /// types, which halves its compilation and makes its collections several times slower.
+    /// For cold code, which mostly waits for the kernel or the network.
     case size
-    /// For cold code on which Swift 6.3 crashes without those copies, as it does on the stream of `TaskLogReader`.
-    case specializedSize
-    /// For tests, and for code that runs once per command. Like cold code, it must not loop over the bytes of a stream.
+    /// For tests, and for code that runs once per command. It must not loop over the bytes of a stream.
     case none
 
     var flags: [String] {
         switch self {
         case .speed: ["-O"]
-        case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=generic-specializer"]
-        case .specializedSize: ["-Osize"]
+        case .size: ["-Osize"]
         // Otherwise the compiler would read the module a second time to write its interface.
         case .none: ["-Onone", "-no-emit-module-separately-wmo"]
         }
@@ -491,7 +487,7 @@ let shells: [Target] = [
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
             "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
             nioPosix, x509, "ProcessKeeping", "DoorProxy",
-        ], for: .specializedSize),
+        ], for: .size),
     tests(
         "NodeDaemon",
         [

@@ -13,7 +13,7 @@ enum FenceLimits {
     /// ``GrantorProgram`` frees the node's port after this time without a renewal or a carried connection.
     static let grantorIdleTimeout = Duration.seconds(30)
     /// How long, and at which interval, swarmd waits for the port of a killed ``GrantorProgram``.
-    static let portTimeout = Duration.seconds(20)
+    static let portTimeout = Duration.seconds(5)
     static let portInterval = Duration.milliseconds(10)
     static let fileBytes = 4 << 20
     static let outOfMemoryScore = -999
