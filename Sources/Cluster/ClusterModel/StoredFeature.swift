@@ -113,6 +113,11 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case finding
     case shortfall
     case kitScope
+    case imageUpdate
+    case messageChannel
+    case dnsProvider
+    case doorPort
+    case backendTLS
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -131,7 +136,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
-        case .kitScope: EngineVersion(0, 8, 0)
+        case .kitScope, .imageUpdate, .messageChannel, .dnsProvider, .doorPort, .backendTLS: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
@@ -216,6 +221,11 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .deployment: "the record of a deployment"
         case .recoveryKit: "a recovery kit"
         case .kitScope: "the choice of folders for a recovery kit"
+        case .imageUpdate: "the check or automatic update of images"
+        case .messageChannel: "a receiver of notifications by mail or Telegram"
+        case .dnsProvider: "the token of a DNS provider"
+        case .doorPort: "another port of the front door"
+        case .backendTLS: "a route to tasks that speak HTTPS"
         case .history: "the history of problems"
         case .refreshCount: "the count of a copy's refreshes"
         case .stackRestore: "the restore of a stack"
