@@ -108,18 +108,28 @@ comes_true "a container that stops when asked runs" 60 polite_waits
 polite_pid=$pid polite_id=$id
 comes_true "a container that does not runs" 60 deaf_waits
 deaf_pid=$pid deaf_id=$id
+{
+    while [ -e "/proc/$deaf_pid" ]; do usleep 200000; done
+    cut -d ' ' -f 1 /proc/uptime | tr -d . >/tmp/deaf-gone
+} &
 # The old tasks and their logs stay in the history.
 deploy 2
-both_gone() { [ ! -e "/proc/$polite_pid" ] && [ ! -e "/proc/$deaf_pid" ]; }
+both_gone() { [ ! -e "/proc/$polite_pid" ] && [ -s /tmp/deaf-gone ]; }
 comes_true "both are gone" 60 both_gone
 contains "one that stops when asked had the time to" "$(log "$polite_id")" ready
+# A busy host delays every report, so each bound uses the times that a delay cannot push beyond it. The signal came after
+# the last tick but one before "asked", and before "asked". The times are hundredths of a second.
 text=$(log "$deaf_id")
+ticks() { sed -n 's/.*tick \([0-9]*\);.*/\1/p'; }
+before=$(echo "$text" | sed '/asked/q' | ticks | tail -n 2 | head -n 1)
 asked=$(echo "$text" | sed -n 's/.*asked \([0-9]*\);.*/\1/p')
-last=$(echo "$text" | sed -n 's/.*tick \([0-9]*\);.*/\1/p' | tail -n 1)
-case $((last - asked)) in
-2 | 3 | 4 | 5 | 6) ok "one that does not is killed after its grace period" ;;
-*) not_ok "one that does not is killed after its grace period" "asked at \"$asked\" s, seen last at \"$last\" s" ;;
-esac
+last=$(echo "$text" | ticks | tail -n 1)
+gone=$(cat /tmp/deaf-gone)
+if [ -n "$before" ] && [ -n "$asked" ] && [ $((gone - before)) -ge 300 ] && [ $((last - asked)) -lt 700 ]; then
+    ok "one that does not is killed after its grace period"
+else
+    not_ok "one that does not is killed after its grace period" "asked between $before and $asked, ended between $last and $gone"
+fi
 
 phase "a restart of swarmd"
 runs counter

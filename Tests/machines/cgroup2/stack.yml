@@ -58,10 +58,11 @@ services:
       - sh
       - -c
       - |
-        trap 'echo "asked $$(cut -d. -f1 /proc/uptime);"' TERM
+        say() { read -r now _ </proc/uptime; echo "$$1 $${now%.*}$${now#*.};"; }
+        trap 'say asked' TERM
         echo waits
         while true; do
-            echo "tick $$(cut -d. -f1 /proc/uptime);"
+            say tick
             usleep 200000
         done
   checked:
