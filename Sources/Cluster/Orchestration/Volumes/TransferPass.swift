@@ -313,6 +313,8 @@ struct TransferPass {
                 since: now, slots: group.slots, interval: interval)
             let related = transfers.filter { $0.overlaps(standby) && $0.phase != .cancelled }
             if related.contains(where: { $0.phase != .standby }) { continue }
+            // A copy from before the node has carried out a user's choice would be set aside at once.
+            if related.isEmpty, tables.hasOpenChoice(about: group, on: node) { continue }
             // The source has lost some of the volumes, and their copy is to take over with the others.
             let isRescuing = related.contains { other in
                 tables.nodes[other.target].map { !orphans(of: other, from: node, on: $0).isEmpty } ?? false
@@ -394,6 +396,12 @@ extension ClusterTables {
         var standby = move.entering(.standby, at: now)
         (standby.interval, standby.bytesPerSecond, standby.isOfDrain) = (interval, 0, false)
         return standby
+    }
+
+    fileprivate func hasOpenChoice(about group: VolumeGroup, on node: Node) -> Bool {
+        group.tasks.flatMap { services[$0.serviceID]?.volumeBindings ?? [] }.contains {
+            $0.choice != nil && $0.node == node.id && group.volumes.contains($0.volume)
+        }
     }
 
     /// The shortest interval that the group's services ask for.

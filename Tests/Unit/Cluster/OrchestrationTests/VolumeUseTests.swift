@@ -133,4 +133,15 @@ import Testing
         try scene.world.apply(try scene.choose(nil))
         #expect(scene.world.phases.isEmpty)
     }
+
+    @Test func `A new standby copy begins only when the node has carried out the choice`() throws {
+        var scene = try Scene([Standby.label: "30s"])
+        try scene.world.apply(try scene.choose(nil))
+        try scene.endStoppingTasks()
+        #expect(scene.place == scene.home && scene.world.phases.isEmpty)
+        let chosen = try #require(try scene.mount().binding).identity
+        try scene.world.report(scene.home) { $0["data"]?.data = VolumeData(identity: chosen) }
+        try scene.world.settle()
+        #expect(scene.world.phases == [.standby])
+    }
 }
