@@ -833,6 +833,23 @@ extension VolumeBindingTests {
         #expect(world.active(db).contains { $0.awaitsPredecessor && $0.id != prepared.id })
     }
 
+    @Test mutating func `A task that ran in the backup proves nothing when its node returns`() throws {
+        try startRecorded(.database)
+        let old = try newest()
+        try restoreCluster()
+        try world.apply([
+            .observeNode(nodes[0], NodeStatus(state: .disconnected, since: world.now), nil),
+            .update(try world.stored(old).desiring(.shutdown)),
+        ])
+        try settle()
+        world.wait(.seconds(1))
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .ready, since: world.now), nil)])
+        try report(0, [volume(moved)])
+        try expect(.waits(.volumeMissing))
+        try report([0: volume(moved)])
+        try expect(.runs(0, moved))
+    }
+
     @Test mutating func theFirstTaskAfterARestoreEndsItsMark() throws {
         try startRecorded(.database)
         try restoreCluster()
