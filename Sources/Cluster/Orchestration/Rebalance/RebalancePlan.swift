@@ -48,8 +48,8 @@ public struct RebalancePlan: Hashable, Sendable {
         var balance = SpreadBalance(round.outlook(for: example))
         var moves: [Move] = []
         while moves.count < limit, let (from, to) = balance.nextMove {
-            // The newest task has the least to lose.
-            let candidates = tasks[nodes[from]] ?? []
+            // The newest task has the least to lose. A prepared one cannot be replaced while its predecessor runs.
+            let candidates = (tasks[nodes[from]] ?? []).filter { !$0.awaitsPredecessor }
             guard let task = candidates.max(by: { $0.creationOrder < $1.creationOrder }) else {
                 break
             }

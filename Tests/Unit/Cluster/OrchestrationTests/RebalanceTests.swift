@@ -63,6 +63,18 @@ import Testing
         #expect(world.active(web).allSatisfy { !$0.awaitsSuccessor && $0.status.isServing })
     }
 
+    @Test func `A prepared successor is not moved again`() throws {
+        var (world, web) = try crowded(.stopFirst)
+        var old = try #require(world.active(web).first)
+        old.awaitsSuccessor = true
+        try world.apply([.update(old)])
+        world.wait(.seconds(1))
+        web = try world.stored(web)
+        try world.task(of: web, slot: old.slot, on: old.nodeID, .ready) { $0.desiredState = .preparing }
+        let moves = RebalancePlan(of: web, world.tables, limit: 6, now: world.now).moves
+        #expect(moves.count == 2 && !moves.contains { $0.task.awaitsPredecessor })
+    }
+
     @Test func nothingMovesWithoutRoom() throws {
         let (begun, web) = try crowded(.stopFirst) { $0.task.reservations.memoryBytes = 2048 << 20 }
         var world = begun
