@@ -57,9 +57,15 @@ struct SlotAddresses {
         }
     }
 
-    /// Whether another task of the sticky slot got its addresses in this run. The tables do not show that yet, so this
-    /// task has to wait for the next.
-    func isBusy(slotOf task: ClusterTask) -> Bool { served.contains(TaskSlot(of: task)) }
+    /// Whether the task has to wait for its sticky slot's addresses: another task got them in this run, which the tables
+    /// do not show yet, or still has them on a node that has returned since this task was created.
+    func isBusy(slotOf task: ClusterTask) -> Bool {
+        if served.contains(TaskSlot(of: task)) { return true }
+        guard task.desiredState == .running, let spec = tables.services[task.serviceID]?.spec, spec.isSticky,
+            spec.update.order == .stopFirst, addresses[task.serviceID]?.isEmpty == false
+        else { return false }
+        return tables.tasks(in: TaskSlot(of: task)).contains { !$0.networks.isEmpty && tables.isStopping($0) }
+    }
 
     mutating func noteAllocation(of task: ClusterTask) {
         if addresses[task.serviceID] != nil { served.insert(TaskSlot(of: task)) }

@@ -95,6 +95,24 @@ import Testing
         #expect(addresses(db) == before && world.active(db).allSatisfy { $0.spec.forceUpdate == 1 })
     }
 
+    @Test mutating func `A successor waits for the address on a node that has just returned`() throws {
+        let db = try members()
+        let (before, old) = (addresses(db), world.active(db)[0])
+        let node = try #require(old.nodeID)
+        try world.apply([
+            .observeNode(node, NodeStatus(state: .down, since: world.now), nil), .update(old.desiring(.shutdown)),
+        ])
+        try world.run(.replicas)
+        let next = try #require(world.active(db).first { $0.slot == old.slot })
+        try world.apply([
+            .update(next.desiring(.running)), .observeNode(node, NodeStatus(state: .ready, since: world.now), nil),
+        ])
+        try world.run(.allocation)
+        #expect(try world.stored(next).networks.isEmpty)
+        try settle()
+        #expect(addresses(db) == before)
+    }
+
     @Test mutating func `Slots without tasks keep their addresses until the network has no others`() throws {
         let db = try members()
         let before = addresses(db)
