@@ -184,8 +184,9 @@ struct DeploymentChecker {
     }
 
     private mutating func disturb(_ name: String, except author: DeploymentID?) {
-        for (id, run) in runs where id != author && run.order != nil && !run.hasEnded && run.names.contains(name) {
-            runs[id]?.isDisturbed = true
+        for (id, run) in runs where id != author && run.order != nil && !run.hasEnded {
+            let inherited = run.inherited.flatMap { runs[$0]?.names ?? [] }
+            if (run.names + inherited).contains(name) { runs[id]?.isDisturbed = true }
         }
     }
 
