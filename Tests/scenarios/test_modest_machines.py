@@ -201,7 +201,7 @@ class NoBridgeRules(MachineCase):
 
 @slow
 class BusyMachine(MachineCase):
-    budget_seconds = 70
+    budget_seconds = 100
 
     def test_killed_check_of_the_front_door_is_repeated(self) -> None:
         self.execute("gcc", "-o", "haproxy", "-xc", "-", input=BUSY_HAPROXY)
@@ -215,21 +215,24 @@ class BusyMachine(MachineCase):
 
     def test_thrashing_ends_the_hungriest_container_unless_there_is_swap(self) -> None:
         """The node reads made-up figures. The piece package/debian-13-small has a real shortage."""
+        if not Path("/proc/pressure/memory").exists():
+            self.skipTest("this kernel has no PSI")
         for name, score in (("hungry", 1000), ("modest", 0)):
             self.swarmctl("run", "-d", "--name", name, f"--oom-score-adj={score}", IMAGE, "sleep", "1d")
         figures = "MemTotal: 500000 kB\nMemFree: 4000 kB\nMemAvailable: 4000 kB\nSwapFree: {} kB\n"
         self.write("meminfo", figures.format(900_000))
         self.write("vmstat", "pgmajfault 0\n")
-        count = 'i=0; while :; do i=$((i + 1000)); echo "pgmajfault $i" 1<>vmstat; sleep 0.5; done'
-        self.spawn(["sh", "-c", count])
-        self.sh(f"for f in meminfo vmstat; do mount --bind {self.folder}/$f /proc/$f; done")
+        self.write("memory", "full total=0\n")
+        step = 'echo "pgmajfault $i" 1<>vmstat; echo "full total=${i}000" 1<>memory'
+        self.spawn(["sh", "-c", f"i=0; while :; do i=$((i + 1000)); {step}; sleep 0.5; done"])
+        self.sh(f"for f in meminfo vmstat pressure/memory; do mount --bind {self.folder}/${{f#*/}} /proc/$f; done")
 
         def running() -> list[bool]:
             return [self.bed.get(f"/containers/{name}/json")["State"]["Running"] for name in ("hungry", "modest")]
 
         # Half as long again as swarmd waits.
-        self.becomes(lambda: int((self.folder / "vmstat").read_text().split()[1]) > 40_000, True)
+        self.becomes(lambda: int((self.folder / "vmstat").read_text().split()[1]) > 72_000, True)
         self.assertEqual(running(), [True, True])
         self.write("meminfo", figures.format(0))
         self.becomes(running, [False, True])
-        self.sh("umount -l /proc/meminfo /proc/vmstat")
+        self.sh("umount -l /proc/meminfo /proc/vmstat /proc/pressure/memory")

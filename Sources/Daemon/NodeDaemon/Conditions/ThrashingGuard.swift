@@ -7,26 +7,23 @@ import Primitives
 ///
 /// The kernel kills only when it can free nothing. Without swap it frees the code of running programs, which read it
 /// again at once, and a small machine can hang in that state for minutes. A limit on all containers would need the
-/// memory controller, and PSI is off on a Raspberry Pi too.
+/// memory controller, which is off on a Raspberry Pi.
 struct ThrashingGuard: Sendable {
     private static let interval = Duration.seconds(2)
-    /// The machine thrashes while memory and swap together have less room than this, and programs wait for their pages.
-    private static let minimumAvailableBytes: UInt64 = 24 << 20
-    private static let majorFaultsPerSample: UInt64 = 40
-    private static let timeout = Duration.seconds(8)
+    private static let timeout = Duration.seconds(20)
 
     let containers: Cgroup
     let log: Logger
 
     /// Runs until cancelled.
     func run() async {
-        // A container sees the page faults of its whole host.
-        if OuterNamespace.current != nil { return }
-        var faults: UInt64?
+        // A container sees the counters of its whole host, but only its own processes.
+        if OuterNamespace.current != nil || File.exists("/run/systemd/container") { return }
+        var shortage: MemoryShortage?
         var since: Instant?
         while (try? await PollTimer.wait(Self.interval)) != nil {
-            let former = exchange(&faults, with: Self.majorFaultsInShortage())
-            guard let former, let present = faults, present >= former + Self.majorFaultsPerSample else {
+            let former = exchange(&shortage, with: MemoryShortage(at: Clock.now) { (try? File.readText($0)) ?? "" })
+            guard let former, shortage?.isThrashing(since: former) == true else {
                 if exchange(&since, with: nil) != nil { munlockall() }
                 continue
             }
@@ -42,20 +39,6 @@ struct ThrashingGuard: Sendable {
         }
     }
 
-    /// Nil while the machine has memory.
-    private static func majorFaultsInShortage() -> UInt64? {
-        guard let text = try? File.readText("/proc/meminfo"), let available = number("MemAvailable:", in: text),
-            available << 10 < minimumAvailableBytes,
-            (available + (number("SwapFree:", in: text) ?? 0)) << 10 < minimumAvailableBytes
-        else { return nil }
-        return number("pgmajfault ", in: (try? File.readText("/proc/vmstat")) ?? "")
-    }
-
-    private static func number(_ name: String, in text: String) -> UInt64? {
-        let line = text.utf8.split(separator: UInt8(ascii: "\n")).first { $0.starts(with: name.utf8) }
-        return line.flatMap { UInt64(String(decoding: $0, as: UTF8.self).filter(\.isNumber)) }
-    }
-
     private func killVictim() {
         var victim: (pid: Int32, score: Int) = (0, 0)
         for pid in ((try? File.names(in: "/proc")) ?? []).compactMap({ Int32($0) }) {
@@ -68,5 +51,61 @@ struct ThrashingGuard: Sendable {
         log.error(
             "memory ran out, so swarmd has killed \(name.debugDescription) in a container: set memory limits, or add swap"
         )
+    }
+}
+
+/// The kernel's counters at a moment when the machine has almost no memory left.
+struct MemoryShortage {
+    private static let minimumRoomBytes = Double(24 << 20)
+    private static let minimumFaultsPerSecond = 20.0
+    private static let minimumStalledShare = 0.5
+    private static let ticksPerSecond = 100.0
+
+    private let time: Instant
+    private let majorFaults: Double
+    /// The time in which all running programs waited for memory. Nil without PSI, which is off on a Raspberry Pi too.
+    private let stalledSeconds: Double?
+    /// The processors' time in programs, and in the kernel or waiting for disks.
+    private let userSeconds, kernelSeconds: Double
+
+    /// Nil while the machine has room.
+    ///
+    /// - Parameter read: returns a file's text, which is empty if the file is missing.
+    init?(at time: Instant, read: (String) -> String) {
+        let memory = read("/proc/meminfo")
+        func bytes(_ name: String) -> Double { (Self.numbers(name, in: memory).last ?? 0) * 1024 }
+        guard bytes("MemTotal:") > 0, bytes("MemAvailable:") < Self.minimumRoomBytes else { return nil }
+        // High watermarks can hide a large page cache from MemAvailable, and it never includes the cache of ZFS.
+        let cache = bytes("Active(file):") + bytes("Inactive(file):")
+        let zfs = read("/proc/spl/kstat/zfs/arcstats")
+        let arc = (Self.numbers("size ", in: zfs).last ?? 0) - (Self.numbers("c_min ", in: zfs).last ?? 0)
+        let room = max(bytes("MemAvailable:"), cache / 2) + bytes("SwapFree:") + max(arc, 0)
+        let ticks = Self.numbers("cpu ", in: read("/proc/stat"))
+        guard room < Self.minimumRoomBytes, ticks.count > 4 else { return nil }
+        self.time = time
+        majorFaults = Self.numbers("pgmajfault ", in: read("/proc/vmstat")).last ?? 0
+        stalledSeconds = Self.numbers("full ", in: read("/proc/pressure/memory")).last.map { $0 / 1e6 }
+        // The columns are user, nice, system, idle and iowait.
+        userSeconds = (ticks[0] + ticks[1]) / Self.ticksPerSecond
+        kernelSeconds = (ticks[2] + ticks[4]) / Self.ticksPerSecond
+    }
+
+    /// Whether programs have spent most of the time waiting for their pages. A full machine that works does not thrash.
+    func isThrashing(since former: MemoryShortage) -> Bool {
+        let seconds = (time - former.time) / Duration.seconds(1)
+        guard majorFaults - former.majorFaults >= seconds * Self.minimumFaultsPerSecond else { return false }
+        if let stalledSeconds, let before = former.stalledSeconds {
+            return stalledSeconds - before >= seconds * Self.minimumStalledShare
+        }
+        let (user, kernel) = (userSeconds - former.userSeconds, kernelSeconds - former.kernelSeconds)
+        return kernel >= seconds * Self.minimumStalledShare && kernel >= 4 * user
+    }
+
+    /// The integers in the line that begins with `name`.
+    private static func numbers(_ name: String, in text: String) -> [Double] {
+        guard let line = text.utf8.split(separator: UInt8(ascii: "\n")).first(where: { $0.starts(with: name.utf8) })
+        else { return [] }
+        let words = String(decoding: line, as: UTF8.self).split { $0 == " " || $0 == "=" }
+        return words.compactMap { UInt64($0) }.map { Double($0) }
     }
 }
