@@ -62,7 +62,7 @@ class NestedNodes(Nesting, LabCase):
         self.becomes(self.page, "hello")
         self.shell(f"{OPEN_TUN}; ! chmod 600 /dev/net/tun", "--cap-add=NET_ADMIN")
         self.shell(OPEN_TUN, "--cap-add=NET_ADMIN", "--volume=/dev/net/tun:/dev/net/tun")
-        self.shell("test ! -e /dev/net/tun")
+        self.shell("test ! -e /dev/net/tun; touch /dev/null; ! chmod 600 /dev/null")
 
     def test_it_pulls_whiteouts_devices_and_ids_beyond_its_own(self) -> None:
         both = copy.copy(self.lab)

@@ -14,6 +14,9 @@ enum StageDevices {
         ("/dev/tty", DeviceNode(.character, 5, 0)),
     ]
 
+    /// The owner that an unprivileged container sees for the files of its host.
+    private static let unmappedUser: UInt32 = 65534
+
     private static let links: [(path: String, target: String)] = [
         ("/dev/fd", "/proc/self/fd"),
         ("/dev/stdin", "/proc/self/fd/0"),
@@ -67,7 +70,10 @@ enum StageDevices {
         }
         let mount = try DetachedMount(copyOf: source.descriptor, isRecursive: false)
         // The device stays writable, but the container cannot change the owner and mode that the node sees.
-        try mount.set(DetachedMount.Attributes.readOnly, isRecursive: false)
+        // It cannot change the host's files anyway, and `touch /dev/null` would fail.
+        if try DeviceNode(source.descriptor).user != unmappedUser {
+            try mount.set(DetachedMount.Attributes.readOnly, isRecursive: false)
+        }
         try mount.attach(to: try root.createFile(path))
     }
 
