@@ -220,8 +220,11 @@ class KitWithSFTP(RestoreCase):
         self.assertNotIn("repository add", refused)
         self.write("ssh/known_hosts", f"[{self.host_address}]:2201 {(self.folder / 'host.pub').read_text()}")
         self.execute("ssh-keygen", "-H", "-f", "ssh/known_hosts")
-        self.assertIn("private SSH key", self.swarmctl(*create).stderr)
-        self.assertNotIn("does not open", self.swarmctl("kit", "check", "kit").stderr)
+        for words in ((*create, "--dry-run"), create, ("kit", "check", "kit")):
+            warnings = self.swarmctl(*words).stderr
+            self.assertIn("private SSH key", warnings)
+            self.assertNotIn("does not open", warnings)
+        self.assertIn("private SSH key", (self.folder / "kit").read_text())
 
         plan = ("restore", "--kit", "kit", "--dry-run", "--from")
         self.swarmctl(*plan, self.serve(2202, "host"), node="n2")
@@ -229,3 +232,13 @@ class KitWithSFTP(RestoreCase):
         self.swarmctl("restore", "--kit", "kit", "--drill", node="n2")
         shutil.copy(self.folder / "ssh/wrong.pub", self.folder / "ssh/right.pub")
         self.fails_with("no longer fit", self.swarmctl, "kit", "check", "kit")
+
+        # The new cluster has root's key until the advised command replaces it.
+        self.execute("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "KEY")
+        self.write("ssh/right.pub", self.execute("ssh-keygen", "-y", "-f", "ssh/right").stdout)
+        for node in self.nodes:
+            self.swarmctl("leave", "--force", node=node)
+        restored = self.swarmctl("restore", "--kit", "kit", node="n2")
+        shutil.copy(self.folder / "KEY.pub", self.folder / "ssh/right.pub")
+        self.follow("kit create", restored, "n2")
+        self.assertNotIn("private SSH key", self.swarmctl("kit", "check", "kit.new", node="n2").stderr)

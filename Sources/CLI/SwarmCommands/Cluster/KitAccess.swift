@@ -116,8 +116,13 @@ extension KitFile {
         Logins?[BackupRepository.name(of: repository.Location)] ?? repository
     }
 
-    /// Warns of all that a new machine needs besides the file.
-    func warnOfNeeds() {
+    /// Warns of root's key in the file, and of all that a new machine needs besides the file.
+    func warnOfLogins() {
+        for name in rootLogins {
+            Console.warning(
+                "the kit holds the private SSH key with which the manager's root logs in to \(name). To keep that key out "
+                    + "of it, run `swarmctl kit create` with --identity and a key for the backups alone")
+        }
         for repository in [Repository, StateRepository].compactMap({ $0 }).map(standalone) {
             let start = "the kit alone does not open \(BackupRepository.name(of: repository.Location)) on a new machine"
             if StorageBackend(location: repository.Location) == .sftp,

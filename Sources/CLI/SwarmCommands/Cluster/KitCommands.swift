@@ -30,6 +30,8 @@ struct KitCreate: EngineCommand {
             storage's variables, such as AWS_ACCESS_KEY_ID, are taken from the environment. Running the command again writes \
             the same kit, with new credentials if you give some. No other file is ever replaced.
 
+            For SFTP, the file also holds a private SSH key: that of --identity, or else that of root on the manager.
+
             EXAMPLES
               swarmctl kit create shop.kit --to s3:example.com/bucket
               swarmctl kit create shop.kit --to /mnt/data --state-to /mnt/state
@@ -52,15 +54,10 @@ struct KitCreate: EngineCommand {
         let draft = try draft()
         let kit: KitFile = try await engine.newer { try await engine.post(KitCommand.path + ["draft"], [], draft) }
         try await KitCoverage.preview(engine)
+        kit.warnOfLogins()
         if dryRun { return Console.line("Nothing was changed.") }
         if kit != draft.Former { try write(kit, replacing: draft.Former != nil) }
         Console.line("The recovery kit is in \(file). It opens all data and secrets: keep it safe, on another machine.")
-        for own in Set([kit.repository, kit.stateRepository]) where own.sshKey.isEmpty && kit.Logins?[own.name] != nil {
-            Console.error(
-                "NOTE: the kit holds the private SSH key with which the manager's root logs in to \(own.name). If that key "
-                    + "opens other machines too, run this again with --identity and a key for the backups alone")
-        }
-        kit.warnOfNeeds()
         let added: Docker.RepositoryAdded = try await engine.post(KitCommand.path, [], kit)
         if let hint = added.Hint { Console.error("NOTE: " + hint) }
         let (data, state) = (kit.repository, kit.stateRepository)

@@ -28,7 +28,7 @@ struct KitCheck: EngineCommand {
                 KitCoverage.path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
         }
         try KitCoverage.print(answer, columns: [("LAST BACKUP", "LastBackup")], output)
-        kit?.warnOfNeeds()
+        kit?.warnOfLogins()
         if let file, let time = answer.VerifiedAt {
             let text = "\(file) opens the state of \(BackupText.localTime(time))"
             if output.isTable, !output.quiet { Console.line(text) } else { Console.error(text) }

@@ -101,10 +101,19 @@ struct KitRestoreOptions: ParsableArguments {
         }
         let place = request.Kit.repository.name
         let hasMoved = place != kit.repository.name || request.Kit.stateRepository.name != kit.stateRepository.name
-        let renewal = Docker.Remedy(
+        var renewal = Docker.Remedy(
             hasMoved ? "Write a kit for the new place" : "Put the new credentials into the kit", "swarmctl", "kit",
             "create", hasMoved ? file + ".new" : file, "--to", place)
-        show(migrations + progress.Steps + (!drill && (access.isGiven || hasMoved) ? [renewal] : []), file)
+        let sharesRootKey =
+            kit.rootLogins.contains(kit.repository.name) && access.identity == nil
+            && !request.Kit.repository.sshKey.isEmpty
+        if sharesRootKey {
+            renewal.Purpose =
+                "Each node that backs up now gets the SSH key of the lost manager's root. Give them another one"
+            renewal.Command += " --identity KEY"
+        }
+        let renews = !drill && (access.isGiven || hasMoved || sharesRootKey)
+        show(migrations + progress.Steps + (renews ? [renewal] : []), file)
         if !progress.Faults.isEmpty {
             throw CommandFailure(progress.Faults.map(BackupText.printable).joined(separator: "\n"))
         }

@@ -85,7 +85,9 @@ struct KitStore: Sendable {
             if !states.isEmpty { return states }
         } catch let failure as Failure where failure.code == .unauthenticated {
             throw Failure(
-                .invalidArgument, "the kit's password does not open \(name): use the kit that was made for it last")
+                .invalidArgument,
+                "the kit's password does not open \(name): use the kit that was made for it last, or give `restore --kit` "
+                    + "the present password with --password-file")
         } catch let failure as Failure where failure.code == .permissionDenied {
             throw Failure(
                 .failedPrecondition,

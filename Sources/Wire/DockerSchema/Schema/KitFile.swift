@@ -25,6 +25,11 @@ public struct KitFile: Codable, Hashable, Sendable {
     public var repository: BackupRepository { BackupRepository(Repository, addedAt: createdAt) }
     public var stateRepository: BackupRepository { BackupRepository(StateRepository ?? Repository, addedAt: createdAt) }
 
+    /// The names of the repositories for which the file holds the private SSH key of the manager's root.
+    public var rootLogins: [String] {
+        Set([repository, stateRepository].filter { $0.sshKey.isEmpty && Logins?[$0.name] != nil }.map(\.name)).sorted()
+    }
+
     public func kit() throws(Failure) -> RecoveryKit {
         guard ClusterID(ID) != nil, let key = try? UnlockKey(parsing: Key) else { throw Self.damaged }
         return RecoveryKit(
@@ -53,9 +58,10 @@ extension KitFile {
         let lines = stride(from: 0, to: digits.count, by: Self.lineLength).map {
             String(digits[$0...].prefix(Self.lineLength))
         }
+        let key = rootLogins.isEmpty ? "" : ", and holds the private SSH key of the manager's root"
         return """
             The recovery kit of the cluster \(Cluster), for \(repository.name).
-            It opens all data and secrets. Keep it safe, and away from the cluster's machines.
+            It opens all data and secrets\(key). Keep it safe, and away from the cluster's machines.
             On a new machine, run: swarmctl restore --kit FILE
 
             -----BEGIN SWARM KIT \(Self.version)-----

@@ -48,7 +48,7 @@ extension Docker {
         public var Services = 0, Secrets = 0, Users = 0, Certificates = 0, Images = 0
         public var Data: [Item] = []
         public var Warnings: [String] = []
-        /// Those that have run after the backups, with the commands that repeat them.
+        /// Migrations that ran after the backups, each with the command that repeats it.
         public var Migrations: [Remedy]?
         public var Steps: [Remedy] = []
 
