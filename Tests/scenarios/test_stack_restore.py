@@ -124,6 +124,31 @@ class UnusualStackRestores(RestoreCase):
         self.follow("stack restore", first)
         self.assertEqual(self.content(), "1 unsaved unsaved")
 
+    def test_newest_backups_follow_a_restore_and_its_undo(self) -> None:
+        def newest() -> list[str]:
+            dump = ("restic", "--no-cache", "--no-lock", "-r", self.bed.work / "repository", "dump", "latest")
+            return [
+                self.execute(*dump, f"--tag=volume={name}", "_data/row", RESTIC_PASSWORD=password).text
+                for name in (f"{self.name}_data", self.folder / "uploads")
+            ]
+
+        def fill(word: str) -> None:
+            for service in services:
+                self.shell(f"echo {word} >/data/row", service)
+
+        # One task's volumes and folders would be backed up together anyway.
+        services = {"db": SLEEPER | {"volumes": ["data:/data"]}, "web": SLEEPER | {"volumes": ["./uploads:/data"]}}
+        self.deploy({"services": services, "volumes": {"data": {}}})
+        fill("old")
+        then = self.save()
+        password = self.swarmctl("kit", "password").text
+        fill("new")
+        self.swarmctl("kit", "backup")
+        self.restore("--at", then)
+        self.becomes(newest, ["old", "old"])
+        self.restore("--undo")
+        self.becomes(newest, ["new", "new"])
+
     def test_failed_download_and_shared_volume_stop_nothing(self) -> None:
         self.release(1)
         self.fill("old")

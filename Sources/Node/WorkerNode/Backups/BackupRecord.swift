@@ -29,11 +29,21 @@ struct BackupRecord: Codable, Sendable {
         return record
     }
 
+    /// Makes a backup due. After a swap, the newest backup shows other data, which a recovery would bring back.
+    static func resetSchedule(of volume: String, in folders: VolumeFolders) throws {
+        for isOfKit in [true, false] {
+            var record = read(of: volume, isOfKit: isOfKit, in: folders)
+            if exchange(&record.scheduled, with: nil) != nil {
+                try record.write(of: volume, isOfKit: isOfKit, in: folders)
+            }
+        }
+    }
+
     func write(of volume: String, isOfKit: Bool = false, in folders: VolumeFolders) throws {
         let path = BackupRecord.path(volume, isOfKit, folders)
         do {
             try File.replace(path, with: try DockerJSON.encode(self))
-        } catch { throw Failure(.internal, "the backup is made, but cannot be noted in \(path): \(error)") }
+        } catch { throw Failure(.internal, "the time of the last backup cannot be noted in \(path): \(error)") }
     }
 }
 

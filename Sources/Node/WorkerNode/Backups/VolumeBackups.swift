@@ -333,8 +333,11 @@ public final class VolumeBackups: Sendable {
         let name = order.volume
         if order.action != .whole {
             try await turns.take("stack restore") { [self] in try await perform(order, report: report) }
-            if order.action == .swap || order.action == .revert, !name.hasPrefix("/") {
-                await transfers.restartSending(of: name)
+            if order.action == .swap || order.action == .revert {
+                do { try BackupRecord.resetSchedule(of: name, in: volumes.folders) } catch {
+                    log.warning("the restored \(name) is backed up only at its usual time: \(error)")
+                }
+                if !name.hasPrefix("/") { await transfers.restartSending(of: name) }
                 update { $0.known.insert(name) }
                 await worker.heartbeat()
             }
