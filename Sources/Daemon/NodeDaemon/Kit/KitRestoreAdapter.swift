@@ -48,11 +48,10 @@ final class KitRestoreAdapter: KitRestorePort {
                     + "them for a drill, or add --force to keep them under another name")
         }
         plan.warnings += occupied.map { "this machine has \($0.name) already, which is kept under another name" }
-        for item in plan.local {
-            // A member's dry run stands in for another machine.
-            do { try item.checkReplaceable() } catch  where daemon.runtime != nil {
-                if item.data.isFolder { plan.warnings.append("a machine like this one \(error)") }
-            }
+        // A member's dry run stands in for another machine.
+        let isMember = daemon.runtime != nil
+        for item in plan.local where isMember && item.data.isFolder {
+            do { try item.checkReplaceable() } catch { plan.warnings.append("a machine like this one \(error)") }
         }
         var line = Docker.KitRestoreLine()
         line.Plan = .init(
@@ -62,6 +61,7 @@ final class KitRestoreAdapter: KitRestorePort {
             missedBy: plan.local.map(\.data) + plan.restoring.tables.lostData, in: plan.saved)
         report(line)
         for title in plan.manifest.boundFiles { report(.init("The state has the bound files of \(title)")) }
+        for item in plan.local where !isMember { try item.checkReplaceable() }
         if request.Force != true { try plan.checkRoom(stateFolder: daemon.folder.path) }
         if request.DryRun == true { return try await check(request.Kit) }
         try NodeRuntime.checkListening(addresses.listen, besides: nil)

@@ -35,8 +35,9 @@ public struct FolderRestore: Sendable {
         if File.exists(path), !BackupFolder.sharesFileSystem(path, parent) {
             throw Failure(
                 .failedPrecondition,
-                "cannot restore \(path), which is a mount point or leads to another disk: mount that disk at \(parent) "
-                    + "or above instead")
+                "cannot restore \(path), which is a mount point or leads to another disk: a restore renames the folder. Mount "
+                    + "that disk at \(parent) or above instead, or get the files with `swarmctl volume restore \(path) --as "
+                    + "\(path)/restored` and move them up. --without leaves the folder out of other restores")
         }
     }
 
