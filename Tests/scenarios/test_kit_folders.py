@@ -100,6 +100,12 @@ class FolderChoices(FolderCase):
         self.check()
         self.assertEqual(self.undecided(), [])
 
+        disk = self.folder / "other/disk"
+        self.on("n1", "mount", "--mkdir", "-t", "tmpfs", "tmpfs", disk)
+        self.assertRegex(self.swarmctl("kit", "check").stderr, f"mounted inside.*{disk}")
+        self.swarmctl("kit", "exclude", disk)
+        self.assertNotIn("mounted inside", self.swarmctl("kit", "check").stderr)
+
 
 @slow
 class ContainersFolders(FolderCase):

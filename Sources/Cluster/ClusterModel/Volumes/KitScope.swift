@@ -79,6 +79,8 @@ public struct BoundSource: Hashable, Sendable {
     public var bytes: UInt64?
     /// The number of leading names up to the last link or mount point, which no backup of a folder above crosses.
     public var anchorDepth: UInt32 = 0
+    /// The paths of the mount points inside a folder.
+    public var mountPoints: [String] = []
 
     public init(name: String) { self.name = name }
 }
@@ -94,6 +96,7 @@ extension BoundSource: StructMessage {
         try coder.field(5, "kind", &kind)
         try coder.field(6, "bytes", &bytes)
         try coder.field(7, "anchor_depth", &anchorDepth)
+        try coder.list(8, "mount_points", &mountPoints)
     }
 }
 

@@ -61,7 +61,7 @@ public struct BindSurveying: Sendable {
             // The backup of a source that has vanished must fail, and not just end.
             if found.kind == .unknown || found.kind == .missing, let last, last.kind != .unknown { found = last }
             if last?.limitBytes != question.limitBytes { last = nil }
-            (source.kind, source.anchorDepth) = (found.kind, found.anchorDepth)
+            (source.kind, source.anchorDepth, source.mountPoints) = (found.kind, found.anchorDepth, found.mountPoints)
             source.bytes = question.bytes ?? found.bytes ?? last?.bytes
             return source
         }

@@ -33,10 +33,19 @@ extension ClusterTables {
                 $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
             }.compactMap(\.dataPath)
         }.filter { path in !decided.contains { (path + "/").hasPrefix($0 + "/") } }
-        let lists = [(open, "are NOT backed up"), (read, "are read-only and not backed up")]
+        let inner = all.filter { $0.cover == .kit || $0.cover == .sealed }.flatMap { $0.source?.mountPoints ?? [] }
+            .filter { !decided.contains($0) }
+        let choice = "decide with `swarmctl kit include PATH` or"
+        let lists = [
+            (open, "these binds are NOT backed up; \(choice)"),
+            (read, "these binds are read-only and not backed up; \(choice)"),
+            (
+                inner,
+                "the backup of a folder can lack the disks that are mounted inside it; bind each by itself, or run"
+            ),
+        ]
         return lists.filter { !$0.0.isEmpty }.map { paths, text in
-            "these binds \(text); decide with `swarmctl kit include PATH` or `swarmctl kit exclude PATH`: "
-                + Set(paths).sorted().joined(separator: ", ")
+            "\(text) `swarmctl kit exclude PATH`: " + Set(paths).sorted().joined(separator: ", ")
         }
     }
 

@@ -11,6 +11,7 @@ import TreeSync
 final class BindProbe: Sendable {
     private static let timeout = Duration.seconds(3)
     private static let pollInterval = Duration.milliseconds(5)
+    private static let namedMountPoints = 32
     private static let projectLabel = "com.docker.compose.project.working_dir"
     private static let shares: Set = [
         "9p", "afs", "ceph", "cifs", "fuse.ceph-fuse", "fuse.glusterfs", "fuse.juicefs", "fuse.rclone", "fuse.s3fs",
@@ -33,8 +34,7 @@ final class BindProbe: Sendable {
         answer.containers = await tasks.plainMounts().compactMap(surveyed).sorted { $0.name < $1.name }
         if question.sources.isEmpty { return answer }
         let mounts = try MountInfo.ofProcess("self")
-        let shares = mounts.filter { Self.shares.contains($0.fileSystem) }.map(\.mountPoint)
-        let own = try question.sources.map { try reading(of: $0, shares: shares) }
+        let own = try question.sources.map { try reading(of: $0, mounts: mounts) }
         let deadline = Clock.now + Self.timeout
         while Clock.now < deadline, !own.allSatisfy({ $0.isDone.load(ordering: .acquiring) }) {
             try await Task.sleep(for: Self.pollInterval)
@@ -60,13 +60,13 @@ final class BindProbe: Sendable {
         return container
     }
 
-    private func reading(of question: BoundSource, shares: [String]) throws -> Reading {
+    private func reading(of question: BoundSource, mounts: [MountInfo]) throws -> Reading {
         try readings.withLock { all in
             if let running = all[question] { return running }
             let reading = Reading()
             try SystemThread.start(name: "binds") { [self] in
                 do {
-                    try examine(question, shares: shares) { source in reading.found.withLock { $0 = source } }
+                    try examine(question, mounts: mounts) { source in reading.found.withLock { $0 = source } }
                 } catch { tasks.log.debug("cannot examine \(question.name) for the recovery kit: \(error)") }
                 reading.isDone.store(true, ordering: .releasing)
             }
@@ -76,17 +76,21 @@ final class BindProbe: Sendable {
     }
 
     /// Reports the kind before it measures a folder.
-    private func examine(_ question: BoundSource, shares: [String], report: (BoundSource) -> Void) throws {
+    private func examine(_ question: BoundSource, mounts: [MountInfo], report: (BoundSource) -> Void) throws {
         var source = question
         let isVolume = !source.name.hasPrefix("/")
         let path = isVolume ? tasks.volumes.folders.data(source.name) : source.name
         if isVolume {
             source.kind = try File.exists(path) && !File.names(in: path).isEmpty ? .folder : .missing
         } else {
+            let shares = mounts.filter { Self.shares.contains($0.fileSystem) }.map(\.mountPoint)
             source.kind = try kind(of: path, shares: shares)
         }
         guard source.kind == .folder || source.kind == .file else { return report(source) }
         source.anchorDepth = Self.anchorDepth(of: path)
+        let real = resolved(path)
+        source.mountPoints = Set(mounts.map(\.mountPoint).filter { $0.hasPrefix(real + "/") }).sorted()
+            .prefix(Self.namedMountPoints).map { source.name + $0.dropFirst(real.count) }
         report(source)
         guard source.bytes == nil, source.kind == .file || source.limitBytes > 0 else { return }
         var bytes: UInt64 = 0
@@ -98,13 +102,14 @@ final class BindProbe: Sendable {
         report(source)
     }
 
+    private func resolved(_ name: String) -> String {
+        guard let real = realpath(name, nil) else { return name }
+        defer { free(real) }
+        return String(cString: real)
+    }
+
     private func kind(of path: String, shares: [String]) throws -> BoundSource.Kind {
         func isInside(_ inner: String, _ outer: String) -> Bool { inner.pathNames.starts(with: outer.pathNames) }
-        func resolved(_ name: String) -> String {
-            guard let real = realpath(name, nil) else { return name }
-            defer { free(real) }
-            return String(cString: real)
-        }
         // A machine whose root is a share has its volumes there too.
         if shares.contains(where: { $0 != "/" && isInside(path, $0) }) { return .share }
         var status = stat()
