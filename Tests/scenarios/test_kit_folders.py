@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import unittest
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -192,6 +193,45 @@ class FoldersOfAnEarlierKit(FolderCase):
         self.assertEqual(self.uploaded(), {"created", "uploads"})
         self.create()
         self.assertEqual(self.uploaded(), {"created", "uploads", "db"})
+
+
+@slow
+@unittest.skipUnless(RELEASE in releases.archives(), f"there is no release 0.7.0 in {releases.RELEASED}")
+class LossWithAnEarlierKit(FolderCase):
+    budget_seconds = 300
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(RELEASE)
+        super().setUpClass()
+
+    def test_its_backups_restore_the_cluster_and_then_the_stack(self) -> None:
+        self.open_shop()
+        self.order(1, 2)
+        self.create_kit()
+        self.lose_all()
+        uploads = self.disk / "uploads"
+        self.on("n1", "mount", "--mkdir", "-t", "tmpfs", "tmpfs", uploads)
+        # The dry run of 0.7.0 passes, although the recovery cannot.
+        self.restore("--dry-run")
+        self.fails_with("mount point", self.restore, "--force")
+
+        self.kill("n1")
+        self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), "n1")
+        client = (self.current / "swarmctl", "-H", self.bed.socket())
+        restore = (*client, "restore", "--kit", "shop.kit")
+        refused = self.execute(*restore, "--dry-run", must_succeed=False)
+        self.assertRegex(refused.output, "(?s)Would restore.*mount point")
+        self.assertEqual(refused.status, 1)
+        self.execute(*restore, "--without", uploads, "--dry-run")
+        self.on("n1", "umount", uploads)
+        lost = datetime.now(UTC).isoformat()
+        self.execute(*restore)
+        self.has_orders(1, 2)
+        self.order(3)
+        self.execute(*client, "stack", "restore", "shop", "--at", lost)
+        self.has_orders(1, 2)
+        self.execute(*client, "kit", "check", "shop.kit")
 
 
 @slow
