@@ -89,6 +89,11 @@ enum ImageStoreLimits {
     /// Maximum tags per repository, and per response.
     static let maximumTagsPerRepository = 10_000
     static let tagsPerAnswer = 1_000
+    /// A check for newer images keeps no tags, and reads the lists of repositories with a tag for each build.
+    static let maximumCheckedTags = 100_000
+    static let checkTimeout = Duration.seconds(10)
+    static let tagCheckTimeout = Duration.seconds(25)
+    static let longestCheckPause = Duration.seconds(2)
     static let maximumTagListBytes = 4 << 20
     /// How long to cache whether a host name resolves into an insecure network.
     static let addressLifetimeSeconds: Int64 = 60

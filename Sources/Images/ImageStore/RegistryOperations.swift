@@ -143,10 +143,11 @@ extension RegistryClient {
     }
 
     /// All tags of a repository, in the registry's order.
-    func tags(of target: Target) async throws -> [String] {
+    func tags(of target: Target, limit: Int = ImageStoreLimits.maximumTagsPerRepository) async throws -> [String] {
         struct Answer: Decodable { var tags: [String]? }
         var tags: [String] = []
-        var next: String? = "/v2/\(target.repository)/tags/list?n=\(ImageStoreLimits.tagsPerAnswer)"
+        let first = "/v2/\(target.repository)/tags/list?n=\(ImageStoreLimits.tagsPerAnswer)"
+        var next: String? = first
         while let location = next {
             let (names, rest) = try await retrying(at: target) {
                 let response = try await send(
@@ -157,14 +158,18 @@ extension RegistryClient {
                 }
                 return (answer.tags ?? [], Self.next(response.headers.first(name: "link"), of: target))
             }
+            // A registry that ignores `last` repeats its page.
+            guard let last = names.last, last != tags.last else { break }
             tags += names
-            guard tags.count <= ImageStoreLimits.maximumTagsPerRepository else {
+            guard tags.count <= limit else {
                 throw Failure(
                     .resourceExhausted,
-                    "the repository has more than \(ImageStoreLimits.maximumTagsPerRepository) tags: name those that you want"
+                    "the repository has more than \(limit) tags: name those that you want"
                 )
             }
-            next = names.isEmpty ? nil : rest
+            // The link is optional after a full page (distribution spec, "Listing Tags").
+            next =
+                rest ?? (names.count == ImageStoreLimits.tagsPerAnswer ? first + "&last=" + last.percentEncoded : nil)
         }
         return tags
     }

@@ -346,6 +346,18 @@ struct RegistryProtocolTests {
         }
     }
 
+    @Test(arguments: [true, false])
+    func aFullPageOfTagsNeedsNoLink(knowsLast: Bool) async throws {
+        let page = "{\"tags\":[" + (1000..<2000).map { "\"\($0)\"" }.joined(separator: ",") + "]}"
+        try await withRegistry { request in
+            guard request.uri.hasPrefix("/v2/app/tags/list") else { return .init() }
+            let isLast = knowsLast && request.uri.hasSuffix("&last=1999")
+            return .init(body: Array((isLast ? #"{"tags":["2000"]}"# : page).utf8))
+        } _: { (_, store, reference) async throws in
+            #expect(try await store.checkTags(of: reference, as: nil).count == (knowsLast ? 1001 : 1000))
+        }
+    }
+
     /// The account may lack read access to the other repository, or the registry may not support blob mounts.
     @Test func aBlobIsUploadedIfACrossRepositoryMountFails() async throws {
         let content = self.content
