@@ -98,7 +98,7 @@ let subjects: KeyValuePairs<String, [String]> = [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "WorkerNode",
     ],
-    "API": ["Following", "Problems", "EngineAPI", "BuildKitAPI"],
+    "API": ["Following", "Updating", "Problems", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
@@ -280,6 +280,11 @@ let drivers: [Target] = [
         "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
         for: .size),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
+    module(
+        "Updating",
+        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
+        for: .size),
+    tests("Updating", ["Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "SourceSchema"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
@@ -338,12 +343,12 @@ let drivers: [Target] = [
         "Problems",
         [
             "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "LinuxSystem", "DockerSchema",
-            "Following", "Recovering", nioSSL, logging,
+            "Following", "Updating", "Recovering", nioSSL, logging,
         ], for: .size),
     module(
         "EngineAPI",
         [
-            "Following", "Problems", "Recovering",
+            "Following", "Updating", "Problems", "Recovering",
             "Age",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
@@ -480,7 +485,7 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Following", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
+            "Following", "Updating", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",

@@ -33,6 +33,8 @@ public struct EngineAPI: Sendable {
     /// If nil, the routes of backups answer that they are not supported.
     let backups: (any BackupPort)?
     let kitRestore: (any KitRestorePort)?
+    /// If nil, a check for newer images answers that it is not supported.
+    public var imageChecks: (any ImageCheckPort)?
     /// If nil, every request to a receiver fails.
     let notifications: (any NotificationPort)?
     let metrics: (any MetricsPort)?

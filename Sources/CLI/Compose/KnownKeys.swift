@@ -94,13 +94,13 @@ enum KnownKeys {
     /// The keys of a service that Compose does not have.
     fileprivate static let extensions = [
         "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-quorum", "x-readiness",
-        "x-egress", "x-rebalance",
+        "x-egress", "x-rebalance", StackReader.autoUpdateKey,
         "x-schedule", "x-sleep", "x-sticky", ServiceDependency.detailsKey,
     ]
 
     static let ofService = service + extensions
     /// The extension keys at the top of a file, except for `x-http`, which resembles the names of templates.
-    static let ofFile = [Edition.key, StackReader.shippingKey]
+    static let ofFile = [Edition.key, StackReader.shippingKey, StackReader.autoUpdateKey]
 
     private static let update = ["delay", "failure_action", "max_failure_ratio", "monitor", "order", "parallelism"]
     private static let file = ["gid", "mode", "source", "target", "uid"]

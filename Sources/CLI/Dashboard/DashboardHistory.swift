@@ -96,6 +96,7 @@ enum DashboardStackAction: Hashable {
     case remove, pause, resume, retry
     case approve(commit: String), cancel(deployment: String), repeatPlan(deployment: String)
     case beginMaintenance(page: String?, allow: [String]?), endMaintenance
+    case update(services: [String])
 }
 
 extension EngineClient {
@@ -161,6 +162,7 @@ extension EngineClient {
         case .approve(let commit): try await send("POST", ["stacks", name, "source", "approve"], [("commit", commit)])
         case .cancel(let id): try await send("POST", ["stacks", name, "deployments", id, "cancel"])
         case .repeatPlan(let id): try await send("POST", ["stacks", name, "deployments", id, "retry"])
+        case .update(let services): _ = try await beginUpdate(ofStack: name, services: services)
         case .beginMaintenance(let page, let allow):
             try await beginMaintenance(ofStack: name, page: page, allow: allow)
             try await awaitEntryNodes()

@@ -22,6 +22,7 @@ enum DashboardRoute: Hashable {
     case restore(DashboardRestore)
     /// A nil value removes the variable.
     case variables(stack: String), setVariable(stack: String, name: String, value: String?)
+    case outdated(stack: String, asks: Bool)
     case change(DashboardChange)
     case logIn(password: String), redeem(ticket: String), logOut
 
@@ -39,6 +40,7 @@ enum DashboardRoute: Hashable {
         var allow: [String]?
         var variable: String?
         var value: String?
+        var services: [String]?
     }
 
     /// Returns nil for an unknown route, or an invalid query or body.
@@ -79,6 +81,7 @@ enum DashboardRoute: Hashable {
         case (1, "data", _): return query["name"].map { .data(stack: $0) }
         case (1, "backups", _): return query["name"].map { .backups(stack: $0) }
         case (1, "variables", _): return query["name"].map { .variables(stack: $0) }
+        case (1, "outdated", _): return query["name"].map { .outdated(stack: $0, asks: false) }
         case (1, let name, _): return DashboardFile(name).map { .file($0) }
         case (2, "services", let id): return .service(id)
         case (2, "objects", let kind): return DashboardKind(rawValue: kind).map { .objects($0) }
@@ -121,6 +124,8 @@ enum DashboardRoute: Hashable {
         case ("approve", nil): return wish.commit.map { .stackAction(wish.name, .approve(commit: $0)) }
         case ("cancel", nil): return wish.deployment.map { .stackAction(wish.name, .cancel(deployment: $0)) }
         case ("maintain", nil): return .stackAction(wish.name, .beginMaintenance(page: wish.page, allow: wish.allow))
+        case ("outdated", nil): return .outdated(stack: wish.name, asks: true)
+        case ("update", nil): return wish.services.map { .stackAction(wish.name, .update(services: $0)) }
         case ("reopen", nil): return .stackAction(wish.name, .endMaintenance)
         case ("set", nil) where wish.value != nil, ("unset", nil) where wish.value == nil:
             return wish.variable.map { .setVariable(stack: wish.name, name: $0, value: wish.value) }

@@ -167,6 +167,7 @@ final class DashboardServer: Sendable {
         case .restore(let wish): return try .json(try await engine.restore(wish))
         case .backUp(let wish): return try .json(try await engine.backUp(wish))
         case .variables(let name): return try .json(try await engine.variableList(ofStack: name))
+        case .outdated(let name, let asks): return try .json(try await engine.imageCheck(ofStack: name, asks: asks))
         case .setVariable(let stack, let name, let value):
             guard let value else {
                 return try .json(try await engine.changeVariables(ofStack: stack, removing: [name]))

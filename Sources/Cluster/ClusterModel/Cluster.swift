@@ -41,6 +41,7 @@ public struct Cluster: Hashable, Sendable {
     public var kitScope = KitScope()
     /// The latest restores of stacks, oldest first.
     public var stackRestores: [StackRestore] = []
+    public var imageUpdates = ImageUpdates()
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -112,6 +113,10 @@ extension Cluster: StructMessage {
         kitScope = scope ?? .blank
         coder.uses(.kitScope, if: scope != nil)
         try coder.list(200, "stack_restores", &stackRestores)
+        var updates = imageUpdates == .blank ? nil : imageUpdates
+        try coder.field(210, "image_updates", &updates)
+        imageUpdates = updates ?? .blank
+        coder.uses(.imageUpdate, if: updates != nil)
         coder.uses(.recoveryKit, if: kit != nil || recovery != nil)
         coder.uses(.dismissedAdvice, if: !dismissedAdvice.isEmpty)
         coder.uses(.notification, if: notified != nil)

@@ -41,6 +41,7 @@ extension Daemon {
                     }
                     group.addTask { await chores.recover() }
                     group.addTask { await StackRestorer(manager: manager, daemon: self).run() }
+                    group.addTask { await ImageUpdateKeeper(manager: manager, daemon: self).run() }
                     group.addTask { await chores.checkRepositories() }
                     if collects { group.addTask { await chores.collectPayloads() } }
                     group.addTask {

@@ -13,6 +13,7 @@ import NodeNetwork
 import Orchestration
 import Primitives
 import Synchronization
+import Updating
 import WorkerNode
 
 /// The top-level object of a node. Owns the state directory, the API and, once the node is a member, its runtime.
@@ -29,6 +30,7 @@ public actor Daemon {
     let folder: StateFolder
     let log: Logger
     let machine: Machine
+    let imageChecker: ImageChecker
     lazy var stateSaver = StateSaver(self)
     /// The marks of the node's sessions. They outlive a restart of the runtime, because the managers may not have
     /// noticed yet that the previous session has ended.
@@ -54,6 +56,7 @@ public actor Daemon {
         nodeEnd = (stream, source)
         folder = try StateFolder(settings.state)
         machine = try Machine(settings: settings, log: log)
+        imageChecker = ImageChecker(images: machine.images)
     }
 
     /// Runs until the node or the API fails. The service manager is expected to restart the daemon then.
@@ -103,11 +106,13 @@ public actor Daemon {
                 let warnings =
                     ServiceValidation.warningsOfAliases(in: spec)
                     + spec.warningsOfReplicaVolumes(replacing: existing?.spec)
+                    + spec.warningsOfAutoUpdate(in: tables)
                 guard let existing else { return warnings }
                 return warnings + tables.warningsOfUnheardNodes(updating: existing)
                     + tables.warningsOfPlacement(updating: existing, to: spec)
                     + tables.warningsOfMajority(updating: existing, to: spec)
             })
+        api.imageChecks = imageChecker
         let saver = stateSaver
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in

@@ -333,6 +333,8 @@ ORCHESTRATION = [
     # The matrix starts the runs itself. scenarios/test_visitors.py has those that reach their timeout.
     Setting("schedule", "swarm.job", {"x-schedule": {"cron": "0 3 29 2 *", "timeout": "17m"}},
             check=effects.has_timeout, modes=(Mode.REPLICATED_JOB, Mode.GLOBAL_JOB), traits=Trait.SCHEDULED),
+    # scenarios/test_image_updates.py has the updates.
+    Setting("auto-update", "swarm.auto-update", {"x-auto-update": "0 3 29 2 *"}),
     Setting("rebalance", "swarm.rebalance", {"x-rebalance": "1h"}, modes=SCALABLE, excludes="volume"),
     Setting("autoscale", "swarm.autoscale", {"x-autoscale": {"min": 1, "max": 9, "memory": "150M", "down-after": "1h"}},
             check=effects.autoscaled, modes=SCALABLE),

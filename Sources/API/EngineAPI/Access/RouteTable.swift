@@ -212,6 +212,17 @@ extension StackRestoreRoute {
     var access: RouteAccess { .admin }
 }
 
+extension ImageUpdateRoute {
+    var access: RouteAccess {
+        switch self {
+        case .findings: .view(.filtered)
+        case .check: .deploy(.filtered)
+        case .update(let name): .deploy(.stack(name))
+        case .setCheck: .admin
+        }
+    }
+}
+
 extension MaintenanceRoute {
     var access: RouteAccess {
         switch self {

@@ -34,11 +34,11 @@ enum Route: Sendable {
         "sources": [SourceRoute.self],
         "stacks": [
             StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self,
-            MaintenanceRoute.self, StackRestoreRoute.self, StackVariableRoute.self,
+            MaintenanceRoute.self, StackRestoreRoute.self, StackVariableRoute.self, ImageUpdateRoute.self,
         ],
         "swarm": [
             SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,
-            ProblemRoute.self,
+            ProblemRoute.self, ImageUpdateRoute.self,
         ],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],

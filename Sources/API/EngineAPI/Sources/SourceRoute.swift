@@ -119,6 +119,9 @@ extension EngineAPI {
             let deployed = entries.first { $0.number == number }?.services ?? []
             let same = deployed.filter { spec in services.contains { $0.isSameRevision(as: spec) } }
             drift = Set((deployed + services).filter { !$0.isHook }.map(\.name)).subtracting(same.map(\.name)).sorted()
+            // The end of an update of images moves the deployed revision.
+            let updating = tables.cluster?.imageUpdates.runs.flatMap(\.updating) ?? []
+            drift.removeAll(where: updating.contains)
             if services.isEmpty, number > 0 { drift = ["all services"] }
             if !drift.isEmpty { restored = source.restoredRun(among: entries) }
         }

@@ -12,6 +12,9 @@ package struct Advice: Hashable, Sendable {
         case localRepository = "local-repository"
         case localSocket = "local-socket"
         case mailClients = "mail-clients"
+        case newerImage = "newer-image"
+        case newerTag = "newer-tag"
+        case uncheckedImage = "unchecked-image"
         case noFailover = "no-failover"
         case nodeShortfall = "node-shortfall"
         case taskShortfall = "task-shortfall"
@@ -51,7 +54,7 @@ package struct Advice: Hashable, Sendable {
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
-            unsavedData(in: tables),
+            unsavedData(in: tables), newerImages(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),

@@ -10,7 +10,7 @@ struct NotificationMessage {
     struct Body: Codable {
         struct Event: Codable {
             var Number: UInt64
-            /// `problem` or `resolved`.
+            /// `problem`, `resolved`, or `notice` for an image.
             var State: String
             var ID: String
             var Kind: String
@@ -109,14 +109,17 @@ struct NotificationMessage {
 }
 
 extension Incident {
-    fileprivate var rank: Int { endedAt != nil && kind != Self.restartKind ? 2 : isFailure ? 0 : 1 }
-    fileprivate var label: String { ["FAILURE", "WARNING", "RESOLVED"][rank] }
+    fileprivate var rank: Int {
+        endedAt != nil && kind != Self.restartKind && imageLabel == nil ? 2 : isFailure ? 0 : 1
+    }
+    fileprivate var label: String { imageLabel ?? ["FAILURE", "WARNING", "RESOLVED"][rank] }
     var headline: String { "\(label): \(summary)" }
 
     fileprivate var text: [String] {
         func minute(_ time: Timestamp) -> String {
             "\(time.rfc3339.prefix(10)) \(time.rfc3339.dropFirst(11).prefix(5))"
         }
+        if imageLabel != nil { return [headline] + lines }
         if kind == Self.restartKind { return [headline, "Back since \(minute(since)) UTC"] + lines }
         if let endedAt { return [headline, "From \(minute(since)) to \(minute(endedAt)) UTC"] }
         let relapse = relapses == 0 ? "" : ". It has come back, so its end is reported only after a longer time"
@@ -125,7 +128,8 @@ extension Incident {
 
     fileprivate var json: NotificationMessage.Body.Event {
         NotificationMessage.Body.Event(
-            Number: event, State: endedAt == nil ? "problem" : "resolved", ID: problem, Kind: kind,
+            Number: event, State: imageLabel != nil ? "notice" : endedAt == nil ? "problem" : "resolved", ID: problem,
+            Kind: kind,
             Severity: isFailure ? "failure" : "warning", Object: object, Name: name, Stack: stack.isEmpty ? nil : stack,
             Since: since.rfc3339, Until: endedAt?.rfc3339, Summary: summary, Details: lines)
     }

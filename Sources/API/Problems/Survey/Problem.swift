@@ -120,7 +120,8 @@ package struct Problem: Hashable, Sendable {
     var task: TaskID?
     /// The problem that explains this one, and has no cause itself.
     var cause: Identity?
-    /// Whether this is a recent, orderly shutdown for which no service is down. Receivers are not told.
+    /// Whether this is a recent, orderly shutdown or the rollback of an update of images, for which no service is down.
+    /// Receivers are not told.
     var isPlanned = false
     package var consequences: [Problem] = []
 

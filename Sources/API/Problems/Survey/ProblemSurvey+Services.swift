@@ -22,8 +22,16 @@ extension ProblemSurvey {
             if let loss = dataLoss(of: service) { found.append(loss) }
         }
         let explained = Set(found.filter { $0.id.kind == .updateFailed }.map(\.stack))
-        return found + ofRoutes(besides: found)
-            + undone.filter { !explained.contains($0.key) }.map { undoneDeployment(of: $0.key, since: $0.value) }
+        found += ofRoutes(besides: found)
+        found += undone.filter { !explained.contains($0.key) }.map { undoneDeployment(of: $0.key, since: $0.value) }
+        // An update of images sends its own message.
+        for (index, problem) in found.enumerated() where problem.id.kind == .updateFailed {
+            guard problem.severity == .warning, let stack = problem.stack, let time = problem.since else { continue }
+            found[index].isPlanned = tables.deployments(ofStack: stack).contains {
+                $0.isOfImageUpdate && $0.meta.createdAt <= time && (!$0.isFinished || time <= $0.since)
+            }
+        }
+        return found
     }
 
     /// A rollback for which no service is to blame, as after a failed hook.

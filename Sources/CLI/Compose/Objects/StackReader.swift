@@ -49,7 +49,7 @@ struct StackReader {
         diagnostics.ineffectiveEgress(in: root)
         for section in try root.members() {
             switch section.key {
-            case "version", "name", "services", "x-http", Self.shippingKey, Edition.key: break
+            case "version", "name", "services", "x-http", Self.shippingKey, Self.autoUpdateKey, Edition.key: break
             case "networks": networks = try readNetworks(section)
             case "volumes": try readVolumes(section)
             case "secrets": try readPayloads(section, kind: .secret)
@@ -104,6 +104,7 @@ struct StackReader {
                     at: section.keyPlace)
             }
         }
+        scheduleUpdates(of: &services, in: root)
         services.sort { $0.key < $1.key }
         try resolveSidecars(in: &services, root)
         dropImpossibleDependencies(of: &services)

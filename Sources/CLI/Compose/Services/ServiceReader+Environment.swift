@@ -134,6 +134,7 @@ extension ServiceReader {
         guard
             hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name)
                 || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
+                || name == ImageUpdates.label
         else { return }
         stack.diagnostics.warn(
             "\(service.path).\(key): \(name) has no effect on a container: move it to deploy.labels", at: place)

@@ -165,7 +165,8 @@ extension YAMLReader {
             // Top-level `x-` sections are read only through aliases, except for settings and their misspellings.
             let isSetting =
                 name == "x-http" && ReplacedProxy(rawValue: value.text ?? "") != nil
-                || name == StackReader.shippingKey && value.text != nil || name == Edition.key
+                || [StackReader.shippingKey, StackReader.autoUpdateKey].contains(name) && value.text != nil
+                || name == Edition.key
             let isOwn = depth == 0 && name.hasPrefix("x-") && !isSetting
             let isMisplaced = name == "x-egress" && value.anchor == nil
             if isOwn, !isMisplaced, value.text == nil || KnownKeys.meanings(of: name, among: KnownKeys.ofFile).isEmpty {

@@ -1,7 +1,7 @@
 // The view of a stack, which has tabs, and its first tab.
 /* global historyTab, address, button, curves, dataTab, deploymentsTab, element, heading, link, logs, maintenance, mayDeploy,
    onlyIf, put, read, removeStack, repeat, section, serviceTable, siteLinks, sourcePart, stackAddress, storySeconds, troubles,
-   variablesTab */
+   imagesTab, variablesTab */
 /* exported stackView */
 "use strict";
 
@@ -37,8 +37,8 @@ const logsTab = ({name}, closed) => ({parts: [Object.assign(logs({stack: name}, 
 const stackTabs = name => [
   {word: "", title: "Overview", create: overviewTab}, {word: "deployments", title: "Deployments", create: deploymentsTab},
   ...onlyIf(mayDeploy(name), () => ({word: "logs", title: "Logs", create: logsTab})),
-  {word: "variables", title: "Variables", create: variablesTab}, {word: "data", title: "Data", create: dataTab},
-  {word: "history", title: "History", create: historyTab},
+  {word: "variables", title: "Variables", create: variablesTab}, {word: "updates", title: "Updates", create: imagesTab},
+  {word: "data", title: "Data", create: dataTab}, {word: "history", title: "History", create: historyTab},
 ];
 
 // Tabs are links, so each has an address. Their keys are those of WAI-ARIA's pattern for tabs.

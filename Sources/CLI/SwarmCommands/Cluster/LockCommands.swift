@@ -105,6 +105,7 @@ struct UpdateCommand: EngineCommand {
               swarmctl update --isolate-ingress true --apparmor true
               swarmctl update --cert-expiry 720h --task-history-limit 10
               swarmctl update --default-addr-pool-add 172.20.0.0/16
+              swarmctl update --check-images daily
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -116,20 +117,30 @@ struct UpdateCommand: EngineCommand {
     @Option(help: "Time between heartbeats of a node, such as 5s") var dispatcherHeartbeat: String?
     @Option(help: ArgumentHelp("Add an address pool for the subnets of new networks; repeatable", valueName: "cidr"))
     var defaultAddrPoolAdd: [String] = []
+    @Option(help: "Look for newer images, beginning now: hourly, daily, weekly or off") var checkImages: String?
     @OptionGroup var protections: ProtectionOptions
 
+    private var changesSpec: Bool {
+        autolock != nil || taskHistoryLimit != nil || certExpiry != nil || dispatcherHeartbeat != nil
+            || protections.wanted != nil || !defaultAddrPoolAdd.isEmpty
+    }
+
     func validate() throws {
-        if autolock == nil, taskHistoryLimit == nil, certExpiry == nil, dispatcherHeartbeat == nil,
-            protections.wanted == nil, defaultAddrPoolAdd.isEmpty
-        {
+        if !changesSpec, checkImages == nil {
             throw ValidationError(
-                "nothing to change: give --autolock, --task-history-limit, --cert-expiry, "
+                "nothing to change: give --autolock, --check-images, --task-history-limit, --cert-expiry, "
                     + "--dispatcher-heartbeat, --default-addr-pool-add, --isolate-ingress or --apparmor")
         }
         try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
     }
 
     func run(_ engine: EngineClient) async throws {
+        if let checkImages {
+            _ = try await engine.newer {
+                try await engine.send("PUT", ["swarm", "outdated"], [("check", checkImages)])
+            }
+        }
+        guard changesSpec else { return Console.line("Swarm updated.") }
         let swarm = try await engine.get(["swarm"], as: Docker.Swarm.self)
         var spec = swarm.Spec
         if let autolock { spec.EncryptionConfig = Docker.EncryptionConfig(AutoLockManagers: autolock) }

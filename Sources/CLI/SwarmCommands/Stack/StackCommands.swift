@@ -11,7 +11,7 @@ struct StackCommand: AsyncParsableCommand {
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
             StackDeploy.self, StackRun.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
-            StackRetry.self, MaintenanceCommand.self, StackRestoreCommand.self,
+            StackRetry.self, MaintenanceCommand.self, StackRestoreCommand.self, StackOutdated.self, StackUpdate.self,
             StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
             StackEnvCommand.self, StackKey.self, StackAllow.self, StackApprove.self,

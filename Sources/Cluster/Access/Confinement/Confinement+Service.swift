@@ -9,7 +9,7 @@ extension Confinement {
         "swarm.affinity.", "swarm.autoscale.", "swarm.canary", "swarm.canary.", "swarm.depends-on", "swarm.disconnect.",
         "swarm.job.", "swarm.migration.origin", "swarm.names", "swarm.ports.client-address", "swarm.pre-deploy",
         "swarm.quorum", "swarm.readiness.", "swarm.rebalance", "swarm.shared-volumes", "swarm.sleep", "swarm.stack.",
-        "swarm.sticky", "swarm.kit.skip",
+        "swarm.sticky", "swarm.kit.skip", ImageUpdates.label,
     ]
     private static let decidedRouteKeys: Set<HTTPRoute.Key> = [
         .path, .port, .protocol, .certificate, .auth, .rate, .headers, .stripPath, .redirectFrom, .maxBody,

@@ -125,6 +125,7 @@ public struct StoredDeployment: Hashable, Sendable {
     public var events: [DeploymentEvent] = []
     /// The failed deployment whose plan it executes again.
     public var retries: DeploymentID?
+    public var isOfImageUpdate = false
 
     public init(id: DeploymentID, stack: String, author: Author) {
         (self.id, self.stack, self.author) = (id, stack, author)
@@ -274,6 +275,8 @@ extension StoredDeployment: StructMessage {
         try coder.field(24, "has_plan", &hasPlan)
         try coder.list(25, "events", &events)
         try coder.field(26, "retries", &retries)
+        try coder.field(210, "is_of_image_update", &isOfImageUpdate)
+        coder.uses(.imageUpdate, if: isOfImageUpdate)
         coder.uses(.deployment, if: true)
     }
 }

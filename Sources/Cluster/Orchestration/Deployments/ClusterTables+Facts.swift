@@ -2,7 +2,7 @@ import Access
 public import ClusterModel
 public import ClusterState
 import Deploying
-import Primitives
+public import Primitives
 
 extension ClusterTables {
     /// Whether a task matches its service's spec. The version alone does not tell: a rollback keeps matching tasks of
@@ -12,6 +12,11 @@ extension ClusterTables {
             return task.serviceVersion == service.taskVersion
         }
         return !task.status.state.isTerminal && !service.isOutdated(task, on: task.nodeID.flatMap { nodes[$0] })
+    }
+
+    /// Whether a deployment that begins now would count the service as failing.
+    public func isFailing(_ service: Service, at now: Timestamp) -> Bool {
+        facts(of: service, for: .blank).isFailing(at: now)
     }
 
     /// A service as a deployment judges it. The texts go into its record, so they are those that a viewer would get,

@@ -27,7 +27,7 @@ import Testing
         "GET /whoami", "POST /whoami/ticket", "GET /sources", "GET /_ping", "HEAD /_ping", "GET /version", "GET /info",
         "GET /plugins", "GET /events?until=1", "GET /metrics",
         "GET /swarm", "GET /swarm/http", "GET /swarm/volumes", "GET /swarm/volumes/slots", "GET /nodes",
-        "GET /nodes/n1", "GET /swarm/problems",
+        "GET /nodes/n1", "GET /swarm/problems", "GET /swarm/outdated",
         "GET /nodes/NODE/stats?one-shot=1", "GET /nodes/NODE/curves", "GET /services", "GET /tasks", "GET /secrets",
         "GET /configs", "GET /networks", "GET /volumes", "GET /containers/json", "GET /images/json", "GET /v2/",
     ]
@@ -44,7 +44,7 @@ import Testing
         "POST /configs/create",
         "POST /networks/create", "GET /swarm/logs?stdout=1", "GET /swarm/repositories", "POST /auth", "POST /build",
         "POST /build/cancel", "POST /grpc", "POST /session", "POST /images/create?fromImage=postgres&tag=16",
-        "GET /distribution/postgres:16/json", "GET /v2/_catalog",
+        "GET /distribution/postgres:16/json", "GET /v2/_catalog", "POST /swarm/outdated",
     ]
     static let forDeployer = [
         "POST /stacks/shop/deployments", "POST /stacks/shop/deployments/1/cancel",
@@ -72,7 +72,7 @@ import Testing
         "POST /images/shop/web/push?tag=1", "DELETE /images/shop/web:1", "GET /distribution/shop/web:1/json",
         "GET /distribution/shop/web:1/manifest", "POST /images/create?fromImage=shop/web&tag=1",
         "POST /build?t=shop/web:2", "POST /v2/shop/web/blobs/uploads/", "PATCH /v2/shop/web/blobs/uploads/1",
-        "PUT /v2/shop/web/manifests/2",
+        "PUT /v2/shop/web/manifests/2", "POST /stacks/shop/update",
     ]
     static let forAdmin = [
         "GET /receivers", "POST /receivers", "POST /receivers/ops/check", "DELETE /receivers/ops",
@@ -82,7 +82,7 @@ import Testing
         "GET /swarm/unlockkey", "POST /swarm/dismissals", "DELETE /swarm/dismissals",
         "POST /swarm/restore/kit", "GET /swarm/restore/kit",
         "POST /swarm/unlock", "POST /swarm/recover", "POST /swarm/backup", "POST /swarm/restore", "GET /swarm/tokens",
-        "GET /swarm/reboot",
+        "GET /swarm/reboot", "PUT /swarm/outdated",
         "GET /swarm/network/check", "GET /swarm/volumes/drain", "POST /swarm/volumes/move",
         "POST /swarm/volumes/cancel",
         "GET /stacks/shop/restore", "POST /stacks/shop/restore", "DELETE /stacks/shop/restore",

@@ -80,7 +80,7 @@ import Testing
     @Test(arguments: [
         "swarm.job.schedule", "swarm.affinity.with", "swarm.autoscale.max", "swarm.disconnect.stop-after",
         "swarm.readiness.tcp", "swarm.ports.client-address", "swarm.rebalance", "swarm.sticky", "swarm.names",
-        "swarm.canary", "swarm.canary.header", "swarm.sleep",
+        "swarm.canary", "swarm.canary.header", "swarm.sleep", "swarm.auto-update",
     ])
     func serviceLabelsOnContainersAreNamed(name: String) throws {
         let advice = "\(name) has no effect on a container: move it to deploy.labels"

@@ -37,6 +37,7 @@ import Testing
             free { $0.labels["team"] = "red" },
             free { $0.labels["swarm.sticky"] = "true" },
             free { $0.labels["swarm.quorum"] = "etcd" },
+            free { $0.labels["swarm.auto-update"] = "@weekly" },
             needs(.label, "swarm.future") { $0.labels["swarm.future"] = "1" },
             free { $0.labels[Affinity.without.label] = "db" },
             needs(.service, "blog_db") { $0.labels[Affinity.without.label] = "blog_db" },

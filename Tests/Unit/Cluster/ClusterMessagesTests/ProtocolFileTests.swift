@@ -111,6 +111,8 @@ import Testing
         Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
         Checked("SourceDeployment", SourceDeployment.self), Checked("DeployedInputs", DeployedInputs.self),
         Checked("AuditRecord", AuditRecord.self),
+        Checked("ImageUpdates", ImageUpdates.self), Checked("TrackedImage", TrackedImage.self),
+        Checked("ImageUpdateRun", ImageUpdateRun.self),
         Checked("Deployment", StoredDeployment.self), Checked("DeploymentStep", StoredDeployment.Step.self),
         Checked("ServiceProcedure", ServiceProcedure.self), Checked("ServiceHook", ServiceProcedure.Hook.self),
         Checked("ServiceDependency", ServiceProcedure.Dependency.self),
@@ -195,6 +197,7 @@ import Testing
         try check("WriterLease.Phase", WriterLease.Phase.self)
         try check("UnguardedPorts.Tool", UnguardedPorts.Tool.self)
         try check("StackRestore.Phase", StackRestore.Phase.self)
+        try check("TrackedImage.Verdict", TrackedImage.Verdict.self)
         try check("RestoreAction", RestoreAction.self)
         try check("NodeRole", NodeRole.self)
         try check("NodeAvailability", NodeAvailability.self)

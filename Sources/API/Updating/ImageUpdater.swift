@@ -1,0 +1,196 @@
+public import ClusterModel
+public import ClusterState
+import Orchestration
+public import Primitives
+
+/// A message for the receivers of notifications. Viewers may read its texts.
+public struct ImageNotice: Hashable, Sendable {
+    /// The names are part of the API.
+    public enum Kind: String, Sendable {
+        case available = "image-available"
+        case updated = "image-updated"
+        case failed = "image-update-failed"
+    }
+
+    public var kind: Kind
+    /// Empty outside of stacks.
+    public var stack: String
+    public var image: String
+    public var summary: String
+    public var lines: [String] = []
+}
+
+/// Decides when the leader checks images, and which it skips, saves the data for, and deploys.
+///
+/// Each decision is one transaction, together with its message. The machine itself holds only answers and finished
+/// backups, which another leader repeats.
+public struct ImageUpdater: Sendable {
+    public enum Step: Sendable {
+        case wait
+        /// The answers go to ``ImageUpdater/onAnswers(_:to:now:)``.
+        case ask(Inquiry)
+        /// The result goes to ``ImageUpdater/onSaved(_:_:)``.
+        case save(Save)
+        case store(Write)
+    }
+
+    public struct Inquiry: Sendable {
+        public var questions: [RegistryQuestion]
+        var images: [WatchedImage]
+        /// The newest run that the answers serve; nil for the regular check.
+        var run: UInt64?
+    }
+
+    public struct Save: Sendable {
+        public var order: BackupOrder
+        public var node: Node
+    }
+
+    /// The shell adds the notices to the cluster's notifications, and proposes it with the other changes.
+    public struct Write: Sendable {
+        public var cluster: Cluster
+        public var changes: [Change] = []
+        public var notices: [ImageNotice] = []
+    }
+
+    /// The answers about one service. They are void once it has another image, which may be newer than they are.
+    struct Lookup: Sendable {
+        var image: String
+        var answers: [RegistryQuestion: RegistryAnswer]
+        var run: UInt64
+        /// When an unavailable registry is asked again.
+        var retryAt: Timestamp?
+    }
+
+    /// By the names of services.
+    private var checked: [String: Lookup] = [:]
+    var lookups: [String: Lookup] = [:]
+    /// The backups for the next deployment, and the run and image that it is for.
+    var saved: [(node: NodeID, name: String, result: Result<String, Failure>)] = []
+    var savedFor: (run: UInt64, image: String)?
+
+    public init() {}
+
+    /// Whether ``step(_:now:random:)`` has anything to decide. It is cheap, and needs no fresh state.
+    public func hasWork(_ tables: ClusterTables, now: Timestamp) -> Bool {
+        guard tables.cluster?.isDrill == false else { return false }
+        let stored = tables.imageUpdates
+        let isDue = !stored.runs.isEmpty || stored.isCheckDue(at: now) || !scheduled(tables, now).isEmpty
+        return isDue && StoredFeature.refusal(of: [.imageUpdate], in: tables) == nil
+    }
+
+    public mutating func step(_ tables: ClusterTables, now: Timestamp, random: inout SeededRandom) -> Step {
+        if !tables.imageUpdates.isCheckDue(at: now) { checked = [:] }
+        guard var cluster = tables.cluster, hasWork(tables, now: now) else { return .wait }
+        if case let due = scheduled(tables, now), !due.isEmpty {
+            cluster.imageUpdates.schedule(due, now: now)
+            return .store(Write(cluster: cluster))
+        }
+        for run in cluster.imageUpdates.runs {
+            if let step = advance(run, cluster, tables, now: now, random: &random) { return step }
+        }
+        return cluster.imageUpdates.isCheckDue(at: now) ? check(cluster, tables, now: now) : .wait
+    }
+
+    public mutating func onAnswers(_ answers: [RegistryQuestion: RegistryAnswer], to inquiry: Inquiry, now: Timestamp) {
+        for image in inquiry.images {
+            var lookup = Lookup(image: image.record.image, answers: [:], run: inquiry.run ?? 0)
+            for question in image.questions { lookup.answers[question] = answers[question] }
+            guard inquiry.run != nil else {
+                checked[image.name] = lookup
+                continue
+            }
+            if let question = image.question(.platforms), let answer = answers[question] {
+                lookup = lookups[image.name] ?? lookup
+                lookup.answers[question] = answer
+            }
+            let delay = lookup.answers.values.compactMap { $0.delay(atLeast: ImageUpdateLimits.runRetry) }.max()
+            lookup.retryAt = delay.map { now + $0 }
+            lookups[image.name] = lookup
+        }
+    }
+
+    /// - Parameter result: the backup's ID.
+    public mutating func onSaved(_ save: Save, _ result: Result<String, Failure>) {
+        saved.append((save.node.id, save.order.volume, result))
+    }
+
+    /// The sorted names of the services whose time has come, by stack.
+    private func scheduled(_ tables: ClusterTables, _ now: Timestamp) -> [String: [String]] {
+        let (window, until) = (ImageUpdateLimits.startWindow, tables.imageUpdates.scheduledUntil)
+        // A time far in the future is from a wrong clock.
+        let start = until > now + window ? now - window : max(until, now - window)
+        var due: [String: [String]] = [:]
+        tables.services.forEachUnordered { service in
+            guard let next = service.spec.updateSchedule?.next(after: start, in: .utc), next <= now else { return }
+            if let stack = service.spec.stack { due[stack, default: []].append(service.spec.name) }
+        }
+        return due.mapValues { $0.sorted() }
+    }
+
+    private func check(_ former: Cluster, _ tables: ClusterTables, now: Timestamp) -> Step {
+        var images = WatchedImage.all(in: tables) { _ in true }
+        let unknown = images.filter { checked[$0.name]?.image != $0.record.image && !$0.questions.isEmpty }
+        if !unknown.isEmpty { return .ask(Inquiry(questions: unknown.flatMap(\.questions), images: unknown)) }
+        var (write, delay) = (Write(cluster: former), former.imageUpdates.checkInterval)
+        var news: [(image: WatchedImage, texts: [String])] = []
+        for index in images.indices {
+            let answers = checked[images[index].name]?.answers ?? [:]
+            images[index].take(answers)
+            delay = answers.values.compactMap { $0.delay(atLeast: ImageUpdateLimits.checkRetry) }.reduce(delay, min)
+            if case let texts = images[index].takeNews(), !texts.isEmpty { news.append((images[index], texts)) }
+        }
+        write.cluster.imageUpdates.keep(images, in: tables)
+        (write.cluster.imageUpdates.checkedAt, write.cluster.imageUpdates.nextCheck) = (now, now + delay)
+        // A finding beyond the limit of records would be announced by each check.
+        let kept = Set(write.cluster.imageUpdates.images.map(\.service))
+        let groups = Dictionary(grouping: news.filter { kept.contains($0.image.name) }) {
+            [$0.image.service.spec.stack ?? "", $0.image.fullName]
+        }
+        write.notices = groups.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { key, group in
+            let names = group.map(\.image.name).joined(separator: ", ")
+            let texts = Set(group.flatMap(\.texts)).sorted().joined(separator: ", ")
+            var notice = ImageNotice(
+                kind: .available, stack: key[0], image: group[0].image.tag, summary: "\(names) can move to \(texts)")
+            notice.lines = ["See how to take it: swarmctl stack outdated" + (key[0].isEmpty ? "" : " \(key[0])")]
+            return notice
+        }
+        return .store(write)
+    }
+}
+
+extension WatchedImage {
+    /// Whether the newer digest is left to a user, who has not seen it fail and has not gone back from it.
+    public var awaitsUser: Bool {
+        newerDigest != nil && digestHold != .failed && digestHold != .left
+            && (service.spec.updateSchedule == nil || hold != nil)
+    }
+
+    /// The images that the receivers have not heard of, which then count as announced.
+    fileprivate mutating func takeNews() -> [String] {
+        var found = Array(zip(record.newerTags, newerImages))
+        if awaitsUser { found.append((record.digest, "a newer " + target.withShortDigest)) }
+        let known = record.announced
+        let news = found.filter { !known.contains($0.0) }
+        record.announced += news.map(\.0)
+        return news.map(\.1)
+    }
+}
+
+extension ImageUpdates {
+    fileprivate func isCheckDue(at now: Timestamp) -> Bool {
+        checkInterval > .zero && (nextCheck <= now || nextCheck > now + checkInterval + ImageUpdateLimits.startWindow)
+    }
+
+    /// A stack has at most one unfinished run of schedules.
+    fileprivate mutating func schedule(_ due: [String: [String]], now: Timestamp) {
+        scheduledUntil = now
+        for (stack, names) in due.sorted(by: { $0.key < $1.key }) {
+            if let index = runs.firstIndex(where: { $0.stack == stack && $0.isScheduled }) {
+                runs[index].services = Set(runs[index].services + names).sorted()
+            } else {
+                add(ImageUpdateRun(stack: stack, services: names, author: .automaticUpdate), now: now)
+            }
+        }
+    }
+}

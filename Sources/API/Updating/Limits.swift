@@ -1,0 +1,24 @@
+/// The limits of checks and updates of images. `docs/apps/current-images.md` names those that users meet.
+public enum ImageUpdateLimits {
+    /// How long a check begins new requests: one that a user waits for, and one of the leader.
+    public static let requestedCheckTime = Duration.seconds(30)
+    public static let regularCheckTime = Duration.seconds(300)
+    static let requestsPerRegistry = 4
+    static let longestRetryAfter = Duration.seconds(86_400)
+    /// The least time before a registry without an answer is asked again: for a check, and for a scheduled run.
+    static let checkRetry = Duration.seconds(3600)
+    static let runRetry = Duration.seconds(300)
+
+    /// A schedule's time is skipped if the cluster had no leader for so long after it.
+    static let startWindow = Duration.seconds(3600)
+    /// After so long, a run begins no further deployment. It also limits each backup.
+    public static let runTime = Duration.seconds(3 * 3600)
+    /// Other runs wait for a deployment until it has this age.
+    static let exclusiveTime = Duration.seconds(900)
+    /// As for `stack deploy`.
+    static let deploymentTimeout = Duration.seconds(300)
+
+    /// Together, these keep the cluster's object within a transaction.
+    static let trackedImages = 500
+    static let faultBytes = 300
+}

@@ -1,0 +1,217 @@
+import Access
+import ClusterModel
+import ClusterState
+import Deploying
+import Orchestration
+import Primitives
+
+/// Makes the transactions that begin, skip and settle the update of one image in a run.
+struct RunDraft {
+    var run: ImageUpdateRun
+    var write: ImageUpdater.Write
+    let tables: ClusterTables
+    let now: Timestamp
+    private var subject: String { run.updating.joined(separator: ", ") }
+
+    /// Whether something else changes the stack, or another update is under way.
+    var isBusy: Bool {
+        let updates = tables.imageUpdates.runs.compactMap(\.deployment).compactMap { tables.deployments[$0] }
+        return updates.contains { $0.stack == run.stack || now - $0.meta.createdAt < ImageUpdateLimits.exclusiveTime }
+            || tables.deployments(ofStack: run.stack).contains { !$0.isFinished }
+            || tables.stack(named: run.stack)?.source?.returnRevision != nil
+            || write.cluster.openRestore?.stack == run.stack || !tables.lostData.isEmpty
+    }
+
+    /// A node of the services that cannot run the image. Publishers add the platforms of an index one by one.
+    func node(unfitFor platforms: [Platform], _ group: [WatchedImage]) -> Node? {
+        let tasks = group.flatMap { tables.tasks(of: $0.service.id) }.filter { $0.desiredState <= .running }
+        return Set(tasks.compactMap(\.nodeID)).sorted().compactMap { tables.nodes[$0] }.first { node in
+            guard let description = node.description, !platforms.isEmpty else { return false }
+            return !platforms.contains { $0.runs(on: description) }
+        }
+    }
+
+    /// The backups of all the stack's data that has one: an application also converts the data of its database.
+    var saves: [ImageUpdater.Save] {
+        tables.nodes.sorted.flatMap { node -> [ImageUpdater.Save] in
+            let all = tables.coverage(on: node)
+            let names = all.filter { $0.services.contains { $0.spec.stack == run.stack } }.map { data -> String in
+                if case .inside(let outer) = data.cover { outer } else { data.name }
+            }
+            return all.filter { names.contains($0.name) }.compactMap { order(for: $0, on: node) }
+                .map { ImageUpdater.Save(order: $0, node: node) }
+        }
+    }
+
+    private func order(for data: CoveredData, on node: Node) -> BackupOrder? {
+        guard data.cover == .own else { return tables.kitOrder(for: data) }
+        guard let policy = tables.backupPolicy(of: data.name, on: node),
+            let repository = write.cluster.repository(at: policy.labels[BackupPolicy.Label.repository.rawValue] ?? "")
+        else { return nil }
+        return BackupOrder(
+            volume: data.name, service: policy.service, labels: policy.labels, repository: repository,
+            incarnation: write.cluster.incarnation)
+    }
+
+    // MARK: The deployment
+
+    /// Stores a deployment without a client, which the leader executes, watches and undoes like any other.
+    mutating func deploy(_ group: [WatchedImage], platforms: [Platform], log: [String], _ random: inout SeededRandom)
+        -> ImageUpdater.Step
+    {
+        let (id, plan) = (DeploymentID(using: &random), self.plan(for: group, platforms: platforms))
+        let revision = RevisionID(using: &random)
+        var part = Revision(id: revision, subject: .deployment(id), number: 1, since: now, services: [])
+        part.plan = plan
+        guard plan.services.count <= DeploymentLimits.plannedServices,
+            part.estimatedBytes <= StateLimits.estimatedTransactionBytes
+        else { return skip(group, "the stack is too large for one update: deploy its files", &random) }
+        var deployment = record(id)
+        (deployment.rollsBack, deployment.timeout) = (true, ImageUpdateLimits.deploymentTimeout)
+        (deployment.phase, deployment.hasPlan, deployment.isOfImageUpdate) = (.applying, true, true)
+        (deployment.log, deployment.steps) = (log, plan.services.map { StoredDeployment.Step(.service, $0.name) })
+        if run.isScheduled { deployment.isOfAdministrator = !needsPolicy(plan) }
+        deployment.clip()
+        (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
+        write.changes = [.create(.deployment(deployment)), .create(.revision(part))]
+        return stored()
+    }
+
+    private func record(_ id: DeploymentID) -> StoredDeployment {
+        var deployment = StoredDeployment(id: id, stack: run.stack, author: run.author)
+        (deployment.user, deployment.isOfAdministrator) = (run.user, run.isOfAdministrator)
+        (deployment.client, deployment.since, deployment.meta.createdAt) = (.detached, now, now)
+        return deployment
+    }
+
+    /// Whether a schedule has only a deployer's rights, because a deployer may have chosen what it runs.
+    private func needsPolicy(_ plan: DeploymentPlan) -> Bool {
+        let hasDeployer = tables.users.sorted.contains { $0.rights != .administrator && $0.rights.mayDeploy(run.stack) }
+        return tables.stack(named: run.stack)?.policy != nil || plan.specs.contains(where: \.task.isConfined)
+            || hasDeployer && plan.specs.contains(where: \.isHook)
+    }
+
+    /// The files of this plan are the live specs, with the hooks and conditions of the stack's last revision.
+    private func plan(for group: [WatchedImage], platforms: [Platform]) -> DeploymentPlan {
+        let services = tables.lastingServices(ofStack: run.stack).filter { !$0.isCommand }
+            .sorted { $0.spec.name < $1.spec.name }
+        let procedures = RevisionHistory(ofStack: run.stack, in: tables, now: now).entries.last?.procedures ?? []
+        let wanted = services.map { service -> WantedService in
+            var own = WantedService(service.spec)
+            if let image = group.first(where: { $0.name == service.spec.name }) {
+                own.spec = service.spec.running(PinnedImage(name: image.target, platforms: platforms))
+            }
+            own.procedure = procedures.first { $0.service == service.spec.name } ?? own.procedure
+            (own.isImageLookedUp, own.hookTitle) = (true, "the command of the last deployment")
+            for name in service.spec.dependencyNames where services.contains(where: { $0.spec.name == name }) {
+                let stated = own.procedure.dependencies.first { "\(run.stack)_\($0.service)" == name }
+                var dependency = PlannedService.Dependency(name, stated?.condition ?? .started)
+                dependency.isOptional = stated?.isOptional == true
+                own.dependencies.append(dependency)
+                if stated?.restarts == true { own.restartsAfter.append(name) }
+            }
+            return own
+        }
+        var planner = StackPlanner(stack: run.stack, wanted: wanted, present: services.map { PresentService($0.spec) })
+        planner.rollsBack = true
+        planner.failing = Set(services.filter { tables.isFailing($0, at: now) }.map(\.spec.name))
+        var plan = planner.plan()
+        plan.origin = "leader"
+        for (index, step) in plan.services.enumerated() {
+            plan.services[index].former = .init(step.name, to: tables.service(named: step.name)?.spec)
+            plan.services[index].keepsReplicas = true
+        }
+        return plan
+    }
+
+    // MARK: Outcomes
+
+    /// Ends the update of an image that was not deployed.
+    ///
+    /// - Parameter detail: for the history, where viewers do not get it.
+    mutating func skip(_ group: [WatchedImage], _ reason: String, detail: String = "", _ random: inout SeededRandom)
+        -> ImageUpdater.Step
+    {
+        (run.updating, run.image) = (group.map(\.name), group[0].target)
+        let summary = "Skipped the update of \(subject) to \(run.image.withShortDigest): \(reason)"
+        var refused = record(DeploymentID(using: &random))
+        refused.finish(.refused, detail, now: now)
+        var entry = HistoryEntry(refused)
+        entry.summary = summary
+        entry.clip()
+        write.changes = [.create(.history(entry))]
+        return conclude(.failed, summary, ["See more: swarmctl status --since 1h"])
+    }
+
+    /// Nil until the deployment has ended, and the services of its rollback are back.
+    mutating func settle(_ id: DeploymentID) -> ImageUpdater.Step? {
+        let (new, status) = (run.image.withShortDigest, "See why: swarmctl stack status \(run.stack)")
+        guard let deployment = tables.deployments[id] else {
+            return conclude(.failed, "The update of \(subject) to \(new) has ended, and its record is gone", [])
+        }
+        guard deployment.isFinished,
+            DeploymentQueue(ofStack: run.stack, in: tables).restoring(after: deployment, now: now).isEmpty
+        else { return nil }
+        var group = run.updating.compactMap(tables.service(named:)).compactMap { WatchedImage($0, in: tables) }
+        let digest = run.image.digestPart ?? ""
+        let cause = deployment.cause.map { $0.kind(DeploymentCause.self) }
+        let verdict = verdict(after: cause, on: digest, group)
+        for index in group.indices where group[index].record.image.digestPart != digest && verdict != .open {
+            (group[index].record.judged, group[index].record.verdict) = (digest, verdict)
+        }
+        write.cluster.imageUpdates.keep(group, in: tables)
+        let hasNewImage = group.contains { $0.record.image.digestPart == digest }
+        if hasNewImage { moveBaseline(after: deployment) }
+        let restore = "swarmctl stack restore \(run.stack) --at \(run.backup)"
+        var lines = run.backup.isEmpty ? [] : ["To return to the data from before the update: \(restore)"]
+        guard let cause else { return conclude(.updated, "Updated \(subject) to \(new)", lines) }
+        var summary = "The update of \(subject) to \(new) has failed (\(cause.rawValue))"
+        if hasNewImage {
+            summary += ", and the new image stays"
+            let fates = deployment.partialRollback(in: tables)?.split(separator: "\n").dropFirst() ?? []
+            lines = fates.map { String($0) } + lines
+        } else if group.contains(where: { tables.isFailing($0.service, at: now) }) {
+            summary += ", and the former image does not run either"
+        } else {
+            summary += ", and the former image runs"
+        }
+        if verdict == .untried { lines.append("No node could get the image, so the next update tries it again.") }
+        return conclude(.failed, summary, [status] + lines)
+    }
+
+    private func verdict(after cause: DeploymentCause?, on digest: String, _ group: [WatchedImage])
+        -> TrackedImage.Verdict
+    {
+        if cause == .cancelled { return .failed }
+        guard cause == .tasksFailed || cause == .timedOut else { return .open }
+        let tasks = group.flatMap { tables.tasks(of: $0.service.id) }
+            .filter { $0.spec.container.image.digestPart == digest }
+        let hasStarted = tasks.contains { $0.status.container != nil || $0.status.state == .failed }
+        return tasks.isEmpty || hasStarted ? .failed : .untried
+    }
+
+    /// A stack that was as its commit left it still counts so.
+    private mutating func moveBaseline(after deployment: StoredDeployment) {
+        guard var stack = tables.stack(named: run.stack), let former = deployment.returnTo,
+            stack.source?.history.first?.revision == former,
+            let next = RevisionHistory(of: .stack(run.stack), in: tables).entries.first(where: { $0.number > former })
+        else { return }
+        stack.source?.history[0].revision = next.number
+        write.changes.append(.update(.stack(stack), bySpec: false))
+    }
+
+    private mutating func conclude(_ kind: ImageNotice.Kind, _ text: String, _ lines: [String]) -> ImageUpdater.Step {
+        let tag = String(run.image.prefix { $0 != "@" })
+        write.notices = [ImageNotice(kind: kind, stack: run.stack, image: tag, summary: text, lines: lines)]
+        run.services = run.services.filter { !run.updating.contains($0) }
+        (run.deployment, run.updating, run.image, run.backup) = (nil, [], "", "")
+        return stored()
+    }
+
+    /// A run without services has finished.
+    mutating func stored() -> ImageUpdater.Step {
+        let runs = write.cluster.imageUpdates.runs.map { $0.number == run.number ? run : $0 }
+        write.cluster.imageUpdates.runs = runs.filter { !$0.services.isEmpty }
+        return .store(write)
+    }
+}

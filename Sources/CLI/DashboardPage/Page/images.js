@@ -1,0 +1,58 @@
+// A stack's tab for newer images. Registries are asked only at a click.
+/* global act, address, button, changeSeconds, clock, command, commandLine, element, mayDeploy, onlyIf, post, put, read, repeat,
+   rowButton, say, section, storySeconds, table */
+/* exported imagesTab */
+"use strict";
+
+const shortDigest = digest => digest?.split(":").pop().slice(0, 12);
+
+// Services with the same image may share a migration, so they are updated together.
+function takeImage(stack, row, rows, done) {
+  const services = rows.filter(other => other.CanUpdate && other.Image === row.Image).map(other => other.Name);
+  act({
+    title: `Update ${services.join(", ")}`, verb: "Update", path: "stack/update", done,
+    same: () => command("stack", "update", stack.name, ...services), wish: () => ({name: stack.name, services}),
+    cost: () => `Data that has a backup is saved first. Then the tasks are replaced with the newest ${row.Image}, and rolled back if `
+      + "it fails." + (row.SkippedBecause ? `\nAutomatic updates skip it: ${row.SkippedBecause}.` : ""),
+  });
+}
+
+function imagesTab(stack, closed) {
+  // The answer of a click is not stored. It holds for each service until that runs another image.
+  let asked = null, rows = [];
+  const {name} = stack, problem = element("p", {className: "bad"}), state = element("p", {className: "faint", role: "status"});
+  const list = table([
+    {title: "Service", text: row => row.Name}, {title: "Image", isLong: true, text: row => row.Image},
+    {title: "Running", text: row => shortDigest(row.RunningDigest)},
+    {title: "Newer image", text: row => shortDigest(row.NewerDigest)},
+    {title: "Newer tags, for the file", isLong: true, text: row => row.NewerImages.map(image => `image: ${image}`).join(", ")},
+    {title: "Auto-update", text: row => row.AutoUpdate},
+    {title: "Note", isLong: true, text: row => row.Updating ? "Updating…" : row.Error ?? (row.SkippedBecause && `No automatic update: ${row.SkippedBecause}`)},
+    {title: "", parts: row => onlyIf(row.CanUpdate && !row.Updating && mayDeploy(name), () => rowButton("Update", row.Name,
+      () => takeImage(stack, rows.find(other => other.Name === row.Name), rows, refresh)))},
+  ], "This stack has no images to check.", row => row.Name);
+  async function refresh() {
+    let stored;
+    try { stored = await read(address("outdated", {name})); } catch (error) { return put(problem, error.message); }
+    put(problem, "");
+    // A stored finding of the same digest also knows how its update has ended.
+    rows = stored.Services.map(row => asked?.Services.find(own => own.Name === row.Name && own.RunningDigest === row.RunningDigest
+      && !row.Updating && (!row.NewerDigest || own.NewerDigest !== row.NewerDigest)) ?? row);
+    list.show(rows);
+    const time = asked?.CheckedAt ?? stored.CheckedAt;
+    put(state, (time ? `Checked at ${clock(time)}. ` : "Not checked yet. ")
+      + (stored.Check === "off" ? "The regular check is off." : `The cluster checks ${stored.Check}.`));
+  }
+  const check = button("Check now", async () => {
+    if (check.ariaBusy === "true") return;
+    check.ariaBusy = "true";
+    try {
+      asked = await (await post("stack/outdated", {name}, undefined, changeSeconds)).json();
+      await refresh();
+    } catch (error) { say(error.message); }
+    check.ariaBusy = "false";
+  });
+  repeat(storySeconds, closed, refresh);
+  return {parts: [section("Newer images", onlyIf(mayDeploy(name), () => check), list, problem, state,
+    commandLine(command("stack", "outdated", name)))]};
+}

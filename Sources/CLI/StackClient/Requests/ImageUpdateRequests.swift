@@ -1,0 +1,17 @@
+package import SourceSchema
+package import SwarmClient
+
+extension EngineClient {
+    /// - Parameter asks: whether the manager asks the registries now. Otherwise it answers with the stored findings.
+    package func imageCheck(ofStack stack: String?, asks: Bool) async throws -> ImageCheck {
+        let (path, query) = (["swarm", "outdated"], stack.map { [("stack", $0)] } ?? [])
+        return try await newer {
+            asks ? try await post(path, query, as: ImageCheck.self) : try await get(path, query, as: ImageCheck.self)
+        }
+    }
+
+    /// - Returns: the full names of the services.
+    package func beginUpdate(ofStack name: String, services: [String]) async throws -> [String] {
+        try await newer { try await post(["stacks", name, "update"], services.map { ("service", $0) }) }
+    }
+}

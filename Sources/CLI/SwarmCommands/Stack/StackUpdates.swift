@@ -1,0 +1,107 @@
+import ArgumentParser
+import DockerSchema
+import SourceSchema
+import StackClient
+import SwarmClient
+
+struct StackOutdated: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "outdated", abstract: "Show the services whose images have newer versions",
+        discussion: """
+            A manager asks the registries whether each tag means another image now, and for newer tags of the same shape. \
+            Nothing is changed. The exit code is 1 if a registry gave no answer.
+
+            EXAMPLE: swarmctl stack outdated shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Flag(help: "Print JSON, with all services") var json = false
+    @Argument(help: "Name of the stack (default: all services)", transform: Pasted.name) var stack: String?
+
+    func run(_ engine: EngineClient) async throws {
+        let check = try await withNotice("Waiting for the registries") {
+            try await engine.imageCheck(ofStack: stack, asks: true)
+        }
+        if json { Console.data(try DockerJSON.text(check, pretty: true)) } else { check.lines.forEach(Console.row) }
+        let faults = Dictionary(grouping: check.Services.filter { $0.Error != nil }) { $0.Error ?? "" }
+        if faults.isEmpty { return }
+        let lines = faults.map { "  \($0.value.map(\.Name).joined(separator: ", ")): \($0.key)" }.sorted()
+        throw CommandFailure((["these services were not checked, or only in part:"] + lines).joined(separator: "\n"))
+    }
+}
+
+struct StackUpdate: WaitingCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "update", abstract: "Take services of a stack to the newest images of their tags",
+        discussion: """
+            As with x-auto-update, the managers save the data that has a backup, deploy one image after the other, and roll \
+            back one that fails. Nothing else changes. If you interrupt this command, the update goes on.
+
+            EXAMPLE: swarmctl stack update shop web worker
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Name of the stack", transform: Pasted.name) var stack: String
+    @Argument(help: "Services to update") var services: [String]
+
+    func run(_ engine: EngineClient) async throws {
+        let names = try await engine.beginUpdate(ofStack: stack, services: services)
+        Console.row("Updating \(names.joined(separator: ", "))")
+        var rows: [ImageCheck.Service]
+        repeat {
+            try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds))
+            rows = try await engine.imageCheck(ofStack: stack, asks: false).Services.filter { names.contains($0.Name) }
+        } while rows.contains(where: \.Updating)
+        let left = rows.filter { $0.NewerDigest != nil || $0.Error != nil || $0.Skipped != nil }
+        for row in rows where !left.contains(row) { Console.row("\(row.Name) has the newest \(row.Image)") }
+        if left.isEmpty { return }
+        let lines = left.map { "\($0.Name) was not updated: " + ($0.Error ?? $0.SkippedBecause ?? "see the history") }
+        throw CommandFailure(lines.joined(separator: "\n") + "\nSee: swarmctl status --since 1h", status: .notReached)
+    }
+}
+
+extension ImageCheck {
+    /// The text of `stack outdated`. Pure.
+    var lines: [String] {
+        func short(_ digest: String?) -> String { String(digest?.split(separator: ":").last?.prefix(12) ?? "") }
+        let outdated = Services.filter { $0.NewerDigest != nil || !$0.NewerImages.isEmpty }
+        let unchecked = Services.filter { $0.NewerDigest == nil && $0.Skipped != nil }
+        let notes = unchecked.map { "\($0.Name) is not checked: \($0.SkippedBecause ?? "")." }
+        guard !outdated.isEmpty else {
+            let isComplete = Services.allSatisfy { $0.Error == nil }
+            return (isComplete ? ["No service has a newer image."] : []) + notes
+        }
+        let rows = outdated.map { row -> [String] in
+            let tags = row.NewerImages.compactMap { $0.split(separator: ":").last }.joined(separator: ", ")
+            return [row.Name, row.Image, short(row.RunningDigest), short(row.NewerDigest), tags, row.AutoUpdate ?? ""]
+        }
+        let titles = ["SERVICE", "IMAGE", "RUNNING", "NEWER IMAGE", "NEWER TAGS", "AUTO-UPDATE"]
+        let free = Dictionary(grouping: outdated.filter { $0.CanUpdate && $0.Skipped == nil }) { $0.Stack ?? "" }
+        let updates = free.values.map { "To take the newer images: " + $0[0].command(updating: $0) }.sorted()
+        return TextTable(rows: [titles] + rows).lines(width: nil) + [""] + updates + outdated.flatMap(\.remedies)
+            + notes
+    }
+}
+
+extension ImageCheck.Service {
+    /// The names of services need no quotes.
+    fileprivate func command(updating services: [Self]) -> String {
+        let start = Docker.Remedy("", "swarmctl", "stack", "update", Stack ?? "").Command
+        return ([start] + services.map(\.Name)).joined(separator: " ")
+    }
+
+    fileprivate var remedies: [String] {
+        var (images, lines) = (Array(NewerImages.suffix(1)), [String]())
+        if let digest = NewerDigest, Stack == nil || Skipped == "pinned" {
+            images.insert("\(Image)@\(digest)", at: 0)
+        } else if let reason = SkippedBecause {
+            let way = CanUpdate ? " To take it all the same: " + command(updating: [self]) : ""
+            lines = ["Automatic updates skip \(Name): \(reason).\(way)"]
+        }
+        for image in images {
+            let update = Docker.Remedy("", "swarmctl", "service", "update", "--image", image, Name).Command
+            lines.append("To move \(Name) on" + (Stack == nil ? ": \(update)" : ", deploy it with: image: \(image)"))
+        }
+        return lines
+    }
+}

@@ -1,0 +1,82 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import EngineAPI
+import LinuxSystem
+import Logging
+import ManagerNode
+import Primitives
+import Problems
+import Updating
+
+/// Checks and updates images while this manager leads. The shell of ``ImageUpdater``.
+struct ImageUpdateKeeper: Sendable {
+    private static let pollInterval = Duration.seconds(2)
+    private static let retryInterval = Duration.seconds(10)
+
+    let manager: Manager
+    let daemon: Daemon
+
+    /// Runs until cancelled.
+    func run() async {
+        var random = SeededRandom(seed: .random(in: 0 ... .max))
+        var machine = ImageUpdater()
+        while true {
+            do { try await PollTimer.wait(Self.pollInterval) } catch { return }
+            do {
+                while manager.isLeader, machine.hasWork(manager.tables, now: Clock.wallTime),
+                    try await advance(&machine, &random)
+                {}
+            } catch let failure as Failure where failure.code == .conflict {
+                // The next step starts from the newer state.
+            } catch {
+                if !Task.isCancelled { daemon.log.warning("the check or update of images is delayed: \(error)") }
+                do { try await Task.sleep(for: Self.retryInterval) } catch { return }
+            }
+            // Answers and backups serve only the work that they were made for.
+            if !manager.isLeader || !machine.hasWork(manager.tables, now: Clock.wallTime) { machine = ImageUpdater() }
+        }
+    }
+
+    /// - Returns: whether there was something to do.
+    private func advance(_ machine: inout ImageUpdater, _ random: inout SeededRandom) async throws -> Bool {
+        let tables = try await manager.freshTables()
+        switch machine.step(tables, now: Clock.wallTime, random: &random) {
+        case .wait: return false
+        case .ask(let inquiry):
+            let answers = await daemon.imageChecker.answers(
+                to: inquiry.questions, within: ImageUpdateLimits.regularCheckTime)
+            try Task.checkCancellation()
+            machine.onAnswers(answers, to: inquiry, now: Clock.wallTime)
+        case .save(let save):
+            do { machine.onSaved(save, .success(try await backUp(save))) } catch {
+                try Task.checkCancellation()
+                daemon.log.warning("the backup of \(save.order.volume) before an update has failed: \(error)")
+                machine.onSaved(save, .failure(Failure(.unavailable, "\(error)")))
+            }
+        case .store(var write):
+            write.cluster.notifications.announce(write.notices, now: Clock.wallTime)
+            let changes = write.changes + [.update(.cluster(write.cluster), bySpec: false)]
+            _ = try await manager.propose(Transaction(changes, time: Clock.wallTime))
+            for notice in write.notices { daemon.log.info("\(notice.summary)") }
+        }
+        return true
+    }
+
+    /// - Returns: the backup's ID.
+    private func backUp(_ save: ImageUpdater.Save) async throws -> String {
+        let line = try await withThrowingTaskGroup(of: Docker.BackupLine.self) { group in
+            group.addTask { try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in } }
+            group.addTask {
+                try await Task.sleep(for: ImageUpdateLimits.runTime)
+                throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")
+            }
+            defer { group.cancelAll() }
+            return try await group.next()
+        }
+        if let damage = line?.Damage { throw Failure(.dataLoss, save.order.repository.text(ofDamage: damage)) }
+        guard let snapshot = line?.Snapshot else { throw Failure(.internal, "the node has named no backup") }
+        if let warning = line?.Warning { daemon.log.warning("the backup of \(save.order.volume): \(warning)") }
+        return snapshot
+    }
+}

@@ -1,0 +1,37 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
+/// The answer of `GET` and `POST /swarm/outdated`.
+public struct ImageCheck: Codable, Hashable, Sendable {
+    /// The settings of the regular check, with their hours.
+    public static let intervals: KeyValuePairs<String, Int> = ["hourly": 1, "daily": 24, "weekly": 168, "off": 0]
+
+    public struct Service: Codable, Hashable, Sendable {
+        public var Name: String
+        public var Stack: String?
+        /// Without its digest.
+        public var Image: String
+        public var RunningDigest: String?
+        /// The tag's digest, if it is not the running one.
+        public var NewerDigest: String?
+        /// The image's names with newer versions, oldest first.
+        public var NewerImages: [String] = []
+        public var AutoUpdate: String?
+        /// Why no update takes ``NewerDigest``, or why the image is never checked: a fixed word, and a clause.
+        public var Skipped: String?
+        public var SkippedBecause: String?
+        /// Whether a request that names the service takes ``NewerDigest``.
+        public var CanUpdate = false
+        public var Updating = false
+        /// Why the registry gave no answer.
+        public var Error: String?
+
+        public init(Name: String, Image: String) { (self.Name, self.Image) = (Name, Image) }
+    }
+
+    public var Check: String
+    /// The time of this check, or else of the last regular one.
+    public var CheckedAt: String?
+    public var Services: [Service] = []
+
+    public init(Check: String) { self.Check = Check }
+}
