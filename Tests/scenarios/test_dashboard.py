@@ -9,6 +9,7 @@ import unittest
 from pathlib import Path
 
 from harness import IMAGE, LabCase, slow
+from harness.distribution import Distribution
 
 SCRIPTS = Path(__file__).resolve().with_name("dashboard")
 BROWSER = SCRIPTS.parents[1] / "harness/browser.py"
@@ -58,6 +59,16 @@ class ApplicationInTheDashboard(LabCase):
         self.site()
         self.site(ports=[f"{self.port}:80"], command=["sh", "-c", "echo '<i id=markup>serves</i>'; httpd -f -h /www"])
         self.browse("tabs")
+
+    def test_newer_images(self) -> None:
+        registry = Distribution(type(self))
+        registry.publish("web:1.0", "one")
+        web = {"image": f"{registry.host}/web:1.0", "ports": [f"{self.port}:80"]}
+        self.swarmctl("stack", "deploy", "-c", self.write("compose.yml", {"services": {"web": web}}), self.name)
+        registry.publish("web:1.0", "two")
+        registry.publish("web:1.1")
+        self.browse("updates", "/updates")
+        self.assertEqual(self.page(), "two")
 
     def test_variables_and_maintenance(self) -> None:
         self.swarmctl("stack", "env", "set", self.name, "KEY=hunter1")

@@ -81,10 +81,22 @@ const stories = {
     await confirmWith("Start maintenance", `maintenance on --page FILE --allow 192.0.2.0/24 --allow 198.51.100.7 ${stack}`);
     await see(".banner", "except from 192.0.2.0/24");
   },
+  async updates() {
+    await see("#panel", "Not checked yet");
+    await press("Check now");
+    await see("#panel table", "web:1.1");
+    await check("found");
+    await press(`Update ${stack}_web`);
+    await confirmWith("Update", `swarmctl stack update ${stack} ${stack}_web`);
+    await see("#panel table", "Updating…");
+    await until("the end of the update", () => !text("#panel table").includes("Updat"), 90);
+  },
+
   async viewer() {
     await see(".banner", "In maintenance");
     await see("[aria-selected=true]", "Overview");
-    const tabs = {Overview: `${stack}_web`, Deployments: "succeeded", Variables: "KEY", Data: `${stack}_data`, History: "deployer"};
+    const tabs = {Overview: `${stack}_web`, Deployments: "succeeded", Variables: "KEY", Updates: "The regular check is off",
+      Data: `${stack}_data`, History: "deployer"};
     if (text("[role=tab]") !== Object.keys(tabs).join("\n")) throw new Error(`a viewer has the tabs ${text("[role=tab]")}`);
     for (const [title, content] of Object.entries(tabs)) {
       await openTab(title);

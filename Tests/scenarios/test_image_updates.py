@@ -1,0 +1,293 @@
+"""Tags move in Debian's registry: the cluster says so, saves the data, takes the image, and goes back if that fails."""
+
+import json
+import re
+import shlex
+import shutil
+import unittest
+from typing import Any
+
+from harness import LabCase, Result, slow, wait_for
+from harness.distribution import CRASH, SERVE, Distribution
+from harness.guides import Command, follow, read_page
+from harness.load import Diary, visitors
+from harness.receiver import Receivers
+from harness.registry import error
+from test_guides import GuideCase
+from test_registries import WITH_ACCOUNT, RegistryCase
+
+EVERY_MINUTE = "* * * * *"
+BRIEF = {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "1s"}, "restart_policy": {"delay": "1s"}}
+needs_tools = unittest.skipUnless(
+    shutil.which("docker-registry") and shutil.which("restic"), "there is no docker-registry or restic: make test-deps"
+)
+
+
+def store(version: int, then: str = SERVE) -> str:
+    """A program that converts its data to its own format, and refuses a newer one."""
+    check = f'[ "$(cat /data/format 2>/dev/null || echo 0)" -le {version} ] || exit 1'
+    return f"{check}; echo {version} >/data/format; {then}"
+
+
+@needs_tools
+class UpdateCase(LabCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.registry = Distribution(cls)
+        cls.hook = cls.enterClassContext(Receivers(cls.host_address)).hook("ops")
+        cls.lab.on("n1", "notify", "add", "ops", cls.hook.url)
+
+    @property
+    def image(self) -> str:
+        return f"{self.registry.host}/{self.name}:1.0"
+
+    def publish(self, text: str = "", script: str = SERVE, **options: str) -> str:
+        return self.registry.publish(f"{self.name}:1.0", text, script, **options)
+
+    def release(self, *words: str, top: dict[str, Any] | None = None, **keys: Any) -> None:
+        web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF} | keys
+        path = self.write("compose.yml", {"services": {"web": web}} | (top or {}))
+        self.swarmctl("stack", "deploy", "-c", path, *words, self.name)
+
+    def release_with_data(self, target: str = "/data", **keys: Any) -> None:
+        repository = self.folder / "backups"
+        self.swarmctl("volume", "repository", "add", repository, RESTIC_PASSWORD="secret")
+        self.release(top={"volumes": {"data": {"x-backup": str(repository)}}}, volumes=[f"data:{target}"], **keys)
+
+    def update(self, **options: Any) -> Result:
+        return self.swarmctl("stack", "update", self.name, "web", **options)
+
+    def outdated(self) -> dict[str, Any]:
+        (row,) = json.loads(self.swarmctl("stack", "outdated", "--json", self.name).text)["Services"]
+        return row
+
+    def deployments(self) -> list[dict[str, Any]]:
+        """Those of updates by a schedule, newest first."""
+        found = self.bed.list_of_any_manager(f"/stacks/{self.name}/deployments")
+        return [deployment for deployment in found if deployment["Author"] == "(automatic update)"]
+
+    def messages(self) -> list[dict[str, Any]]:
+        """A message that arrives twice counts once."""
+        events = {it["Number"]: it for request in self.hook.accepted() for it in request.json["Events"]}
+        return [event for event in events.values() if event.get("Stack") == self.name]
+
+    def await_messages(self, *kinds: str) -> dict[str, Any]:
+        wait_for(f"the messages {kinds}", lambda: len(self.messages()) >= len(kinds), self.messages, seconds=200)
+        self.assertEqual([event["Kind"] for event in self.messages()], list(kinds))
+        return self.messages()[-1]
+
+
+class ImageUpdates(UpdateCase):
+    budget_seconds, at_once = 55, 3
+
+    def test_schedule_saves_the_data_and_changes_only_the_image(self) -> None:
+        self.publish("one", store(1))
+        self.release_with_data()
+        newer = self.publish("two", store(2))
+        self.registry.publish(f"{self.name}:1.1")
+        self.assertEqual(self.outdated()["NewerDigest"], newer)
+        self.assertIn(f"image: {self.registry.host}/{self.name}:1.1", self.swarmctl("stack", "outdated", self.name).text)
+        # No schedule of this cluster has been due yet, so this one is due at once.
+        self.swarmctl("service", "update", "--label-add", f"swarm.auto-update={EVERY_MINUTE}", f"{self.name}_web")
+        self.await_messages("image-updated")
+        self.assertEqual(self.page(), "two")
+        (deployment,) = self.deployments()
+        self.assertRegex(deployment["Log"][0], f"Saved {self.name}_data on n1")
+        spec = self.bed.get(f"/services/{self.name}_web")["Spec"]
+        self.assertEqual(spec["Labels"]["swarm.auto-update"], EVERY_MINUTE)
+        self.swarmctl("stack", "deploy", "--resolve-image=never", "-c", "compose.yml", self.name)
+        self.assertEqual(self.page(), "two")
+
+    def test_crashing_image_is_rolled_back_and_marked(self) -> None:
+        self.publish("one")
+        self.release()
+        self.publish(script=CRASH)
+        self.assertEqual(self.update(must_succeed=False).status, 2)
+        self.assertIn("the former image runs", self.await_messages("image-update-failed")["Summary"])
+        self.becomes(self.page, "one")
+        self.assertEqual(self.outdated()["Skipped"], "failed")
+
+    def test_hundred_services_cost_thirty_requests(self) -> None:
+        for number in range(30):
+            self.registry.publish(f"many{number}:1.0")
+        image = self.registry.host + "/many{}:1.0"
+        services = {f"s{n}": {"image": image.format(n % 30), "deploy": {"replicas": 0}} for n in range(100)}
+        self.swarmctl("stack", "deploy", "--detach", "-c", self.write("compose.yml", {"services": services}), self.name)
+        self.registry.publish("many0:1.0")
+        before = len(self.registry.requests("/v2/many"))
+        rows = json.loads(self.swarmctl("stack", "outdated", "--json", self.name).text)["Services"]
+        self.assertEqual([row["Name"].split("_")[1] for row in rows if "NewerDigest" in row], ["s0", "s30", "s60", "s90"])
+
+        def methods() -> list[str]:
+            lines = self.registry.requests("/v2/many")[before:]
+            return [re.search(r'"(\w+) ', line)[1] for line in lines if "/manifests/" in line]
+
+        self.becomes(methods, ["HEAD"] * 30)
+
+
+@slow
+class RegularCheck(UpdateCase):
+    def test_each_new_image_is_announced_once(self) -> None:
+        def check() -> None:
+            self.swarmctl("update", "--check-images", "daily")
+            wait_for("the check", lambda: "CheckedAt" in self.bed.get("/swarm/outdated"))
+
+        self.publish("one")
+        self.release()
+        self.publish("two")
+        check()
+        self.assertIn("swarmctl stack outdated", self.await_messages("image-available")["Details"][0])
+        status = json.loads(self.swarmctl("status", "--json").text)
+        self.assertIn(f"newer-image/{self.name}", [advice["ID"] for advice in status["Advice"]])
+        check()
+        self.registry.publish(f"{self.name}:2.0")
+        check()
+        self.assertNotIn(":1.0", self.await_messages("image-available", "image-available")["Summary"])
+        self.swarmctl("update", "--check-images", "off")
+        self.assertNotIn("newer", self.swarmctl("status", "--all").output)
+        self.fails_with("hourly", self.swarmctl, "update", "--check-images", "often")
+
+
+@slow
+class UpdatesWithData(UpdateCase):
+    budget_seconds, at_once = 300, 4
+
+    def test_advised_restore_undoes_a_failed_conversion(self) -> None:
+        self.publish("one", store(1))
+        self.release_with_data()
+        self.publish(script=store(2, then=CRASH))
+        self.assertEqual(self.update(must_succeed=False, seconds=400).status, 2)
+        # The outage is a problem, with messages of its own.
+        (message,) = wait_for("the message", lambda: [it for it in self.messages() if it["State"] == "notice"])
+        self.assertIn("does not run either", message["Summary"])
+        advised = next(line for line in message["Details"] if "stack restore" in line).split(": swarmctl ")[1]
+        self.swarmctl(*shlex.split(advised))
+        self.becomes(self.page, "one")
+
+    def test_new_major_version_of_a_database_interrupts_it_once(self) -> None:
+        folder = "/var/lib/postgresql/data"
+        self.publish("sixteen", f"[ -e {folder}/rows ] || date +%N.%s >{folder}/rows; {SERVE}")
+        self.release_with_data(folder, **{"x-auto-update": EVERY_MINUTE})
+        rows = self.swarmctl("exec", f"{self.name}_web.1", "cat", f"{folder}/rows").text
+        self.publish(script=CRASH)
+        self.await_messages("image-update-failed")
+        self.becomes(self.page, "sixteen")
+        (task,) = self.tasks(f"{self.name}_web")
+        rebuilt = self.publish(script=CRASH)
+
+        def stored() -> tuple[str, str, bool]:
+            (row,) = self.bed.get("/swarm/outdated", stack=self.name)["Services"]
+            return row.get("NewerDigest"), row.get("Skipped"), row["Updating"]
+
+        self.becomes(stored, (rebuilt, "database", False))
+        self.assertEqual([task["ID"]], [task["ID"] for task in self.tasks(f"{self.name}_web")])
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "cat", f"{folder}/rows").text, rows)
+        self.assertEqual((len(self.deployments()), len(self.messages())), (1, 1))
+
+    def test_failed_backup_skips_the_update(self) -> None:
+        self.publish("one", store(1))
+        self.release_with_data()
+        (self.folder / "backups").rename(self.folder / "unmounted")
+        self.publish("two", store(2))
+        self.assertEqual(self.update(must_succeed=False).status, 2)
+        self.assertIn(f"the backup of {self.name}_data", self.swarmctl("status", "--since", "1h", must_succeed=False).text)
+        self.assertEqual(self.page(), "one")
+        (self.folder / "unmounted").rename(self.folder / "backups")
+
+    def test_index_needs_the_platform_and_the_hook_runs(self) -> None:
+        self.publish("one")
+        self.release(**{"x-pre-deploy": "echo migrated"})
+        self.publish("two", architecture="s390x")
+        self.assertEqual(self.update(must_succeed=False).status, 2)
+        self.assertIn("lacks the platform", self.await_messages("image-update-failed")["Summary"])
+        self.publish("three", architecture=self.registry.config["architecture"])
+        self.update()
+        self.assertEqual(self.page(), "three")
+        self.assertIn("Running x-pre-deploy", self.swarmctl("stack", "status", self.name).text)
+        self.swarmctl("stack", "rollback", self.name)
+        self.assertEqual(self.outdated()["Skipped"], "left")
+
+
+@slow
+class UpdatesUnderLoad(UpdateCase):
+    managers, budget_seconds = 3, 400
+
+    def kill_leader(self, count: int) -> None:
+        """Kills it during the update with this number, and starts it again."""
+        leader = self.bed.await_leader()
+        wait_for("the update", lambda: len(self.deployments()) >= count)
+        self.assertNotIn(self.deployments()[0]["Phase"], ("succeeded", "failed"))
+        self.kill(leader)
+        self.bed.await_leader(other_than=leader)
+        self.start(leader)
+
+    def test_good_and_crashing_image_while_the_leader_dies(self) -> None:
+        self.publish("one")
+        pace = {"order": "start-first", "monitor": "5s"}
+        self.release(
+            top={"x-auto-update": EVERY_MINUTE},
+            deploy={"replicas": 2, "update_config": pace, "rollback_config": pace},
+            **{"x-readiness": {"http": {"port": 80, "path": "/"}, "interval": "1s"}},
+        )
+        load = visitors(self.bed, 20, f"{self.port}/index.html", Diary())
+        self.publish("two")
+        self.kill_leader(1)
+        self.await_messages("image-updated")
+        self.publish(script=f"sleep 3; {CRASH}")
+        self.kill_leader(2)
+        self.await_messages("image-updated", "image-update-failed")
+        self.figures = f"{load.end_without_loss()} requests, none lost"
+        self.assertEqual({self.page(node=node) for node in self.nodes}, {"two"})
+        self.assertEqual([deployment["Phase"] for deployment in self.deployments()], ["failed", "succeeded"])
+
+
+@slow
+class ChecksOfHostedRegistries(RegistryCase):
+    at_once = 2
+
+    def outdated(self) -> Result:
+        return self.swarmctl("stack", "outdated", self.name, must_succeed=False)
+
+    def deploy_private(self) -> None:
+        self.publish()
+        self.registry.fixed["/tags/list"] = (200, b'{"tags": ["1", "2"]}', {})
+        self.registry.needs_account = True
+        self.create("n1", *WITH_ACCOUNT, f"--label=com.docker.stack.namespace={self.name}")
+        self.reaches("running", "n1")
+        self.registry.requests.clear()
+
+    def test_private_image_is_checked_with_its_account_and_no_quota(self) -> None:
+        self.deploy_private()
+        self.registry.store("1", self.registry.content["1"] + b" ")
+        result = self.outdated()
+        self.assertEqual((result.status, self.registry.counted), (0, 0), result.output)
+        self.assertIn(f"swarmctl stack update {self.name} {self.name}", result.text)
+        self.assertIn(f"{self.name}:2", result.text)
+
+    def test_retry_after_is_honoured(self) -> None:
+        self.deploy_private()
+        self.registry.fixed["/manifests/"] = error(429, "slow down", {"Retry-After": "600"})
+        self.assertIn("asked again in 10 minutes", self.outdated().stderr)
+        result = self.outdated()
+        self.assertEqual((result.status, len(self.registry.requests)), (1, 1))
+        self.assertIn("wants no requests for", result.stderr)
+        self.assertNotIn("No service has", result.output)
+
+
+@slow
+@needs_tools
+class CurrentImagesGuide(GuideCase):
+    workers = 0
+
+    def test_guide(self) -> None:
+        registry = Distribution(type(self))
+        for image in ("web:2", "cache:7.2"):
+            registry.publish(image)
+        self.addCleanup(self.swarmctl, "stack", "rm", "shop")
+        steps = read_page("docs/apps/current-images.md", [("registry.example", registry.host)])
+        first = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "outdated" in step.text)
+        follow(steps[:first], self.folder, self.variables())
+        for image in ("web:2", "cache:7.4", "cache:8.0"):
+            registry.publish(image)
+        follow(steps[first:], self.folder, self.variables())
