@@ -114,7 +114,7 @@ class LastNight(HistoryCase):
 
 @slow
 class HistoryOfFailedDeployments(HistoryCase):
-    budget_seconds = 90
+    budget_seconds = 180
 
     def test_a_failure_is_told_once(self) -> None:
         self.deploy({"services": {"web": IDLE}})
@@ -123,6 +123,29 @@ class HistoryOfFailedDeployments(HistoryCase):
         self.becomes(lambda: "update-failed" in [event["Kind"] for event in self.history()], True)
         past = self.swarmctl("status", "--since=1h", must_succeed=False).stdout.partition("Now:")[0]
         self.assertEqual((len(re.findall("FAILURE|WARNING", past)), past.count("broken")), (1, 1), past)
+
+    def story(self) -> str:
+        """The stack's last entry, which must be its only one about a failure."""
+        self.becomes(lambda: {"crash-loop", "host-unserved"} <= {event["Kind"] for event in self.history()}, True)
+        past = self.swarmctl("status", "--since=1h", must_succeed=False).stdout.partition("Now:")[0]
+        failures = [one for one in re.split(r"\n(?=\S)", past) if re.search(f"(FAILURE|WARNING).*{self.name}", one)]
+        self.assertEqual([one.count("broken") for one in failures], [1], past)
+        return failures[0]
+
+    def site(self, script: str) -> dict:
+        route = {"host": f"{self.name}.test", "port": 80}
+        web = {"image": IMAGE, "command": ["sh", "-c", script], "volumes": [f"{self.folder}:/mnt"], "x-http": route}
+        return {"services": {"web": web | {"deploy": {"restart_policy": {"delay": "1s"}}}}}
+
+    def test_an_outage_is_a_line_of_its_deployment(self) -> None:
+        self.deploy(self.site("echo broken; exit 3"), "--timeout=15s", must_succeed=False)
+        self.assertRegex(self.story(), r"(?s)deployment.*\n  No task of \w+ serves \S+ \(not over\)")
+
+    def test_an_outage_is_a_line_of_its_crashes(self) -> None:
+        day = "[ -e /mnt/night ] || httpd; until [ -e /mnt/night ]; do sleep 1; done"
+        self.deploy(self.site(f"{day}; echo broken; exit 3"))
+        self.write("night", "")
+        self.assertRegex(self.story(), r"(?s)keep ending.*\n  No task of \w+ serves")
 
 
 @slow

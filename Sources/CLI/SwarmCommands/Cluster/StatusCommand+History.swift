@@ -30,53 +30,84 @@ extension StatusCommand {
         guard let events = list.History else { return ["This manager cannot read the history.", ""] }
         var lines = events.isEmpty ? ["Nothing is recorded for that time."] : []
         var quoted: Set<[String]> = []
-        let failed = events.filter { $0.Kind == HistoryEntry.deploymentKind && $0.Severity == "failure" }
-        for var event in events {
-            if let deployment = failed.first(where: event.isPart) {
-                let told = (deployment.Details + deployment.Log).map(\.stripped)
-                if event.Log.last.map({ told.contains($0.stripped) }) == true { event.Log = [] }
-                let isOutage = event.Severity == "failure" && event.outlasts(deployment)
-                guard isOutage || !event.Log.isEmpty else { continue }
-                event.Details = []
-            }
-            var notes: [String] = []
-            if event.Until != event.Since {
-                notes.append(event.Until.map { "until " + LocalTime.text($0, now: now) } ?? "not over")
-            }
-            if event.Relapses > 0 { notes.append("\(event.Relapses + 1) times") }
+        let stories = Dictionary(grouping: events.indices) { events.story(of: $0) }
+        for (index, event) in events.enumerated() {
+            guard let story = stories[index] else { continue }
             let label = event.Severity == "info" ? "" : event.Severity.uppercased() + ": "
-            let note = notes.isEmpty ? "" : " (\(notes.joined(separator: ", ")))"
-            lines.append("\(LocalTime.text(event.Since, now: now))  \(label)\(event.Summary)\(note)")
+            lines.append("\(LocalTime.text(event.Since, now: now))  \(label)\(event.headline(now: now))")
             lines += event.Details.map { "  \($0)" }
-            // One crash may be the beginning of several problems.
-            if !event.Log.isEmpty, quoted.insert([event.TaskID ?? event.ID] + event.Log).inserted {
-                lines += event.Log.map { "  | \($0)" }
+            let parts = story.filter { $0 != index }.map { events[$0] }
+            var told = Set(event.Details.map(\.stripped))
+            for part in [event] + parts {
+                // One crash may be the beginning of several problems.
+                guard let last = part.Log.last, part == event || !told.contains(last.stripped),
+                    quoted.insert([part.TaskID ?? part.ID] + part.Log).inserted
+                else { continue }
+                lines += part.Log.map { "  | \($0)" }
+                told.formUnion(part.Log.map(\.stripped))
             }
+            for outage in event.outages(among: parts) { lines.append("  \(outage.headline(now: now))") }
         }
         if let reason = list.HistoryIncomplete { lines.append("There may be more: \(reason).") }
         return lines + ["", "Now:"]
     }
 }
 
+extension [Docker.PastEvent] {
+    /// The index of the entry that tells an event: its failed deployment, a problem that explains it, or itself.
+    fileprivate func story(of index: Int) -> Int {
+        if let deployment = firstIndex(where: self[index].isPart) { return deployment }
+        return firstIndex(where: self[index].isSymptom).map { story(of: $0) } ?? index
+    }
+}
+
 extension Docker.PastEvent {
-    private static let kindsOfDeployments = [
-        "update-failed", "task-failed", "job-failed", "crash-loop", "replicas-missing",
+    /// The problems of a failing service, causes before their symptoms.
+    private static let kindsOfFailures = [
+        "deployment-failed", "out-of-memory", "crash-loop", "job-failed", "update-failed", "task-failed",
+        "replicas-missing", "route-failing", unservedKind,
     ]
+    private static let unservedKind = "host-unserved"
     /// The leader may need this long to notice a problem's beginning or end.
     private static let surveyDelay = Duration.seconds(5)
+    /// The problems of one failure begin within this time.
+    private static let onsetSpread = Duration.seconds(30)
 
     private var start: Timestamp { Timestamp(rfc3339: Since) ?? .zero }
     private var end: Timestamp? { Until.flatMap { Timestamp(rfc3339: $0) } }
+    private var isFailure: Bool { Severity == "failure" }
 
-    /// Whether the problem began during a deployment whose entry names its service.
+    fileprivate func headline(now: Timestamp) -> String {
+        var notes: [String] = []
+        if Until != Since { notes.append(Until.map { "until " + LocalTime.text($0, now: now) } ?? "not over") }
+        if Relapses > 0 { notes.append("\(Relapses + 1) times") }
+        return Summary + (notes.isEmpty ? "" : " (\(notes.joined(separator: ", ")))")
+    }
+
+    /// Whether the problem began during a failed deployment whose entry names its service.
     fileprivate func isPart(of deployment: Docker.PastEvent) -> Bool {
-        guard Stack == deployment.Stack, Self.kindsOfDeployments.contains(Kind), let last = deployment.end,
-            deployment.start <= start, start <= last + Self.surveyDelay
+        guard Stack == deployment.Stack, deployment.Kind == HistoryEntry.deploymentKind, deployment.isFailure,
+            Self.kindsOfFailures.contains(Kind), let last = deployment.end, deployment.start <= start,
+            start <= last + Self.surveyDelay
         else { return false }
         return Name == Stack || deployment.Details.contains { $0.split { " ,:".contains($0) }.contains(Name[...]) }
     }
 
-    fileprivate func outlasts(_ other: Docker.PastEvent) -> Bool {
-        end.map { $0 > (other.end ?? $0) + Self.surveyDelay } ?? true
+    fileprivate func isSymptom(of cause: Docker.PastEvent) -> Bool {
+        guard Name == cause.Name, cause.isFailure || !isFailure, let rank = Self.kindsOfFailures.firstIndex(of: Kind),
+            Self.kindsOfFailures[..<rank].contains(cause.Kind)
+        else { return false }
+        return start <= cause.start + Self.onsetSpread && cause.start <= start + Self.onsetSpread
+    }
+
+    /// For each service, the part that adds most to this entry: its site's outage, or else a failure that lasted longer.
+    fileprivate func outages(among parts: [Docker.PastEvent]) -> [Docker.PastEvent] {
+        let lasting = parts.filter { $0.isFailure && $0.outlasts(self) }
+        var names: Set<String> = []
+        return (parts.filter { $0.Kind == Self.unservedKind } + lasting).filter { names.insert($0.Name).inserted }
+    }
+
+    private func outlasts(_ other: Docker.PastEvent) -> Bool {
+        other.end.map { last in end.map { $0 > last + Self.surveyDelay } ?? true } ?? false
     }
 }
