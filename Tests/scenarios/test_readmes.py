@@ -55,6 +55,19 @@ class NamesOfContainers(ReadmeCase):
             self.fails_with(f"service update --force {self.name}_far", self.client, client, "restart", names["far"])
             self.fails_with(f"service scale {self.name}_far=0", self.client, client, "stop", names["far"])
 
+    def test_port_lists_those_of_the_service(self) -> None:
+        names = {"far": "shop_front", "near": "shop_back", "full": f"{self.name}_full"}
+        ports = {key: self.port + 1000 * index for index, key in enumerate(names)}
+        self.begin({
+            key: service("n1" if key == "near" else "n2", container_name=name, ports=[f"{ports[key]}:81"])
+            for key, name in names.items()
+        })  # fmt: skip
+        for key, name in names.items():
+            self.becomes(lambda name=name: self.docker("port", name).text, f"81/tcp -> 0.0.0.0:{ports[key]}")
+            self.assertEqual(self.swarmctl("port", name, "81").text, f"0.0.0.0:{ports[key]}")
+        container = self.tasks(f"{self.name}_near")[0]["Status"]["ContainerStatus"]["ContainerID"]
+        self.assertEqual(self.docker("port", container).text, "")
+
     def test_other_meanings_come_first_and_two_holders_are_listed(self) -> None:
         other = f"{self.name}x"
         self.begin({"a": service(container_name="twice"), "b": service(who="name", container_name="keyed")})

@@ -13,6 +13,7 @@ extension EngineAPI {
         }
         var container = Docker.Container(details)
         if !exchange.target.isOlder(thanMinor: 45) { container.removeIDFromAliases() }
+        if exchange.query.flag("service-ports") { container.addServicePorts(of: details) }
         if exchange.query.flag("size") {
             let sizes = try await files.sizes(of: details.id)
             container.SizeRw = sizes.writtenBytes
@@ -50,6 +51,16 @@ extension ContainerDetails {
 }
 
 extension Docker.Container {
+    /// Adds the ports that a task's service publishes by ingress. Docker's own answer lacks them.
+    mutating func addServicePorts(of container: ContainerDetails) {
+        for port in container.task?.ports ?? [] where port.mode == .ingress && container.state.isActive {
+            let name = "\(port.targetPort)/\(port.protocol.dockerName)"
+            let binding = Docker.PortBinding(HostIp: port.binding?.text ?? "0.0.0.0", HostPort: "\(port.publishedPort)")
+            let known: [Docker.PortBinding] = (NetworkSettings.Ports[name] ?? nil) ?? []
+            NetworkSettings.Ports[name] = known + [binding]
+        }
+    }
+
     init(_ container: ContainerDetails) {
         self.init(
             Id: container.id, Name: "/" + container.name, Created: container.created.rfc3339,

@@ -77,8 +77,10 @@ extension EngineAPI {
             definition: Docker.ContainerCreate(task, labels: task.spec.container.labels), state: state)
         (known.isTask, known.task) = (true, task)
         let text = try json(service, tables, view: .docker, sight: caller.rights.sight(of: service.spec.stack))
-        guard let details = shown((try? await containers.container(known.id)) ?? known),
-            case .object(let own) = try JSONValue(encoding: Docker.Container(details)),
+        guard let details = shown((try? await containers.container(known.id)) ?? known) else { return nil }
+        var answer = Docker.Container(details)
+        answer.addServicePorts(of: details)
+        guard case .object(let own) = try JSONValue(encoding: answer),
             case .object(let added) = try DockerJSON.decode(JSONValue.self, from: text)
         else { return nil }
         return .inspection(try Reply.line(JSONValue.object(own.merging(added) { own, _ in own })))

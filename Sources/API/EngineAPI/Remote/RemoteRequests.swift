@@ -125,7 +125,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         _ port: any RemoteContainerPort, on loop: any EventLoop
     ) async throws -> Destination {
         if case .exec(let id) = target.subject { try api.execLosses.check(id) }
-        var uri = head.uri
+        var (target, uri) = (target, head.uri)
         var place =
             switch target.subject {
             case .container(let name): await port.place(of: name)
@@ -137,6 +137,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             let header = head.headers.first(name: Docker.containerNamesHeader)
             switch try await api.meaning(ofContainerName: name, for: target.action, header: header) {
             case .container(let id)?:
+                target.askForServicePorts()
                 uri = target.uri(naming: id)
                 place = await port.place(of: id)
             case .inspection(let json)?: return .answered(BriefAnswer(body: json))

@@ -15,7 +15,7 @@ struct RemoteTarget: Sendable {
     let createsExec: Bool
     /// The path segments, still percent-encoded.
     private let segments: [Substring]
-    private let query: Substring
+    private var query: Substring
     private let index: Int
 
     /// nil unless the request is about one container, exec, node or build.
@@ -50,6 +50,11 @@ struct RemoteTarget: Sendable {
         var segments = segments
         segments[index] = Substring(container)
         return "/\(segments.joined(separator: "/"))\(query)"
+    }
+
+    /// Makes an inspection list the ports of a task's service too, as Compose's container would have them.
+    mutating func askForServicePorts() {
+        if action == "json" { query += (query.isEmpty ? "?" : "&") + "service-ports=1" }
     }
 
     /// The id of the exec that the request starts.

@@ -12,7 +12,9 @@ struct PortCommand: EngineCommand {
     @Argument(help: "Show only this port of the container: PORT[/PROTOCOL]") var port: String?
 
     func run(_ engine: EngineClient) async throws {
-        let found = try await engine.reading(container: container) { try await engine.container($0) }
+        let found = try await engine.reading(container: container) {
+            try await engine.get($0.path("json"), [("service-ports", "1")], as: Docker.Container.self)
+        }
         let ports = found.NetworkSettings.Ports.compactMapValues { $0 }
         for line in try PortCommand.lines(ports, only: port, of: container) { Console.line(line) }
     }
