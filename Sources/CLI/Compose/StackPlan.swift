@@ -36,7 +36,7 @@ public struct StackPlan: Hashable, Sendable {
     public var storedSecrets: [String: String] = [:]
     /// The names of the stored variables that the files use.
     public var usedStoredNames: Set<String> = []
-    /// The variables that the files of a commit would take, in any profile.
+    /// The variables that the files would take, in any profile.
     public var namedVariables: Set<String> = []
     /// The unset variables that each line of an env file uses. No message may show them: see ``MissingValue/Cause``.
     public var unsetInLines: [Place: [String]] = [:]

@@ -40,7 +40,7 @@ extension StackDeployment {
         // A cluster that records deployments also keeps hooks and conditions, which may change while no spec does.
         let deployed = Set(requested.values.compactMap(\.spec.Name))
         if recorder.view != nil, !deployed.isEmpty {
-            let procedures = plan.services.filter { deployed.contains($0.spec.name) }.map(\.procedure)
+            let procedures = plan.services.filter { deployed.contains($0.spec.name) }.map(plan.procedure)
             do {
                 let request = RevisionRequest(Procedures: procedures.map(ProcedureView.init))
                 try await engine.send("POST", ["stacks", plan.name, "revisions"], [], request)
@@ -74,6 +74,19 @@ extension StackDeployment {
     /// - Throws: if they cannot be fetched. Pruning must not continue then, because a removed secret cannot be
     ///   restored.
     func rememberedSpecs() async throws -> [Docker.ServiceSpec] { try await engine.rememberedSpecs(ofStack: plan.name) }
+}
+
+extension StackPlan {
+    /// The limit of the variables' names in one revision, where each service has a copy.
+    private static let variableNameBytes = 16 << 10
+
+    /// The service's procedure, with the names by which `stack env set` tells an unused variable.
+    func procedure(of service: ServicePlan) -> ServiceProcedure {
+        var procedure = service.procedure
+        let names = namedVariables.sorted().map { $0 + " " }.joined()
+        if names.utf8.count * services.count <= Self.variableNameBytes { procedure.variableNames = names }
+        return procedure
+    }
 }
 
 extension EngineClient {

@@ -27,11 +27,14 @@ public struct ProcedureView: Codable, Hashable, Sendable {
     public var DependsOn: [DependencyView]?
     public var Edition: String?
     public var AppliesUserns: Bool?
+    /// The names of the variables that the stack's files take.
+    public var Variables: [String]?
 
     public init(_ procedure: ServiceProcedure) {
         Service = procedure.service
         Edition = procedure.edition.isEmpty ? nil : procedure.edition
         AppliesUserns = procedure.appliesUserNamespace ? true : nil
+        Variables = procedure.variableNames?.split(separator: " ").map { String($0) }
         PreDeploy = procedure.hook.map {
             PreDeployView(
                 Command: $0.command, Entrypoint: $0.entrypoint, Image: $0.image, Env: $0.environment,
@@ -51,6 +54,7 @@ public struct ProcedureView: Codable, Hashable, Sendable {
             procedure.edition = String(number)
         }
         procedure.appliesUserNamespace = AppliesUserns == true
+        procedure.variableNames = Variables?.map { $0 + " " }.joined()
         if let view = PreDeploy {
             var hook = ServiceProcedure.Hook()
             (hook.command, hook.entrypoint, hook.image) = (view.Command ?? [], view.Entrypoint ?? [], view.Image ?? "")

@@ -13,9 +13,12 @@ public enum NamedVariables {
         return entries + [mark]
     }
 
-    /// Whether the commit is known not to use a variable. The compose reader itself obeys those with its prefixes.
+    /// Whether the compose reader itself may obey the variable.
+    public static func isOfReader(_ name: String) -> Bool { name.hasPrefix("COMPOSE_") || name.hasPrefix("SWARM_") }
+
+    /// Whether the commit is known not to use a variable.
     public static func lacks(_ name: String, in inputs: [String]) -> Bool {
-        inputs.contains(mark) && !name.hasPrefix("COMPOSE_") && !name.hasPrefix("SWARM_")
+        inputs.contains(mark) && !isOfReader(name)
             && !inputs.contains { $0.hasPrefix(mark) && $0.contains(" \(checksum(name)) ") }
     }
 

@@ -15,7 +15,7 @@ public struct StackVariableList: Codable, Hashable, Sendable {
     public var Overridden: [String]
     /// Nil unless the request has changed a variable.
     public var Next: Step?
-    /// The names among those of the request that the deployed commit does not use.
+    /// The names among those of the request that the deployed files do not use.
     public var Unused: [String]?
 
     public init(Names: [String], Overridden: [String]) {

@@ -47,6 +47,10 @@ enum StackVariableRoute: SubjectRoute {
                 // A commit that has failed may be waiting for the variable.
                 if record.source?.attempt == nil, let inputs = record.source?.deployed?.inputs?.unsetVariables {
                     list.Unused = change.Values?.keys.sorted().filter { NamedVariables.lacks($0, in: inputs) }
+                } else if record.source == nil, let taken = tables.variableNames(inFilesOf: name) {
+                    list.Unused = change.Values?.keys.sorted().filter {
+                        !taken.contains($0[...]) && !NamedVariables.isOfReader($0)
+                    }
                 }
                 guard step == .push else { return }
                 record.source = record.source?.settled(in: tables, now: api.cluster.now())
@@ -59,6 +63,15 @@ enum StackVariableRoute: SubjectRoute {
             if repeatsPush, try await api.awaitRepeatedPush(ofStack: name) { list.Next = .wait }
             return try Reply.json(list)
         }
+    }
+}
+
+extension ClusterTables {
+    /// The variables that the stack's files took at its last deployment; nil if no client has told them.
+    fileprivate func variableNames(inFilesOf stack: String) -> Set<Substring>? {
+        let newest = revisions(of: .stack(stack)).max { $0.number < $1.number }
+        let lists = newest?.procedures.compactMap(\.variableNames) ?? []
+        return lists.isEmpty ? nil : Set(lists.flatMap { $0.split(separator: " ") })
     }
 }
 

@@ -24,6 +24,7 @@ extension StackDeployment {
 
     private func wanted(_ service: ServicePlan) throws -> WantedService {
         var wanted = try objects.wanted(service, resolution: resolution(for: service))
+        wanted.procedure = plan.procedure(of: service)
         for (own, condition) in zip(service.dependencies, service.conditions) {
             var dependency = PlannedService.Dependency("\(plan.name)_\(own.service)", condition)
             (dependency.isOptional, dependency.place) = (!own.isRequired, own.place.lineDescription)

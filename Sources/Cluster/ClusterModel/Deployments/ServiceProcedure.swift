@@ -42,6 +42,8 @@ public struct ServiceProcedure: Hashable, Sendable {
     /// Whether a `userns_mode: auto` that the service lacks is an edit, and applies at once. Otherwise the files may have
     /// had it since a version that ignored it, so it waits for the tasks' next change.
     public var appliesUserNamespace = false
+    /// The names of the variables that the stack's files take, each followed by a space; nil if they are unknown.
+    public var variableNames: String?
 
     public init(service: String) { self.service = service }
 
@@ -50,7 +52,7 @@ public struct ServiceProcedure: Hashable, Sendable {
     /// The procedure for a cluster that cannot store ``StoredFeature/fileReading``.
     public var withoutFileReading: ServiceProcedure {
         var result = self
-        (result.edition, result.appliesUserNamespace) = ("", false)
+        (result.edition, result.appliesUserNamespace, result.variableNames) = ("", false, nil)
         return result
     }
 }
@@ -64,7 +66,8 @@ extension ServiceProcedure: StructMessage {
         try coder.list(3, "dependencies", &dependencies)
         try coder.field(4, "edition", &edition)
         try coder.field(5, "applies_user_namespace", &appliesUserNamespace)
-        coder.uses(.fileReading, if: !edition.isEmpty || appliesUserNamespace)
+        try coder.field(6, "variable_names", &variableNames)
+        coder.uses(.fileReading, if: !edition.isEmpty || appliesUserNamespace || variableNames != nil)
         coder.uses(.deployment, if: true)
     }
 }
