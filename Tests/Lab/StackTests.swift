@@ -198,9 +198,9 @@ extension AppTests {
             let folder = try AppTests.folder("drivers")
             let web = "services:\n  web:\n    image: box:1\n    command: sleep 1000\n    init: true\n"
             let file = "\(folder)/drivers.yml"
-            try write(web + "    logging: {driver: splunk}\n", "drivers.yml", in: folder)
+            try write(web + "    logging: {options: {colour: a}}\n", "drivers.yml", in: folder)
             let log = try deploy(file, "drivers")
-            #expect(log.status == 1 && log.errors.contains("drivers.yml:6:23: services.web.logging.driver"), "\(log)")
+            #expect(log.status == 1 && log.errors.contains("services.web.logging.options.colour"), "\(log)")
             try write(
                 web + "    volumes: [\"data:/data\"]\nvolumes:\n  data: {driver_opts: {type: nfs}}\n", "drivers.yml",
                 in: folder)

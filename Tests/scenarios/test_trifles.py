@@ -6,7 +6,7 @@ from test_git import GitCase
 from test_inside import OWN_VAR_LIB
 from test_status import StatusCase
 
-from harness import IMAGE, slow
+from harness import IMAGE, eventually, slow
 from harness.forge import Repository
 
 QUICK = {"update_config": {"monitor": "1ms"}}
@@ -45,6 +45,41 @@ class Trifles(GitCase):
             curl = ("curl", "-s", "--noproxy", "*", f"http://{host}:{self.port}")
             self.becomes(lambda curl=curl: self.on("n1", *curl, must_succeed=False).text, "hello")
         self.assertNotIn("Updating", self.deploy(file).output)
+
+    def test_foreign_log_driver_folder_as_secret_and_named_owner(self) -> None:
+        (self.folder / "certs").mkdir()
+        self.write("certs/key", "inside")
+        file = web(
+            command="sh -c 'echo logged; exec httpd -f'",
+            logging={"driver": "loki", "options": {"loki-url": "http://localhost:3100"}},
+            secrets=["certs", {"source": "word", "uid": "root", "gid": "www-data"}],
+        )
+        file["secrets"] = {"certs": {"file": "certs"}, "word": {"file": self.write("word", "x").name}}
+        said = self.deploy(file).stderr
+        for text in ('"loki" is not supported', "is a folder", "is a name"):
+            self.assertEqual(said.count(text), 1, said)
+        script = "cd /run/secrets; cat certs/key; stat -c ' %u:%g' word; ! touch certs/new 2>/dev/null"
+        self.assertEqual(self.inside(script), "inside 0:0")
+        self.becomes(lambda: self.swarmctl("service", "logs", "--raw", f"{self.name}_web").text, "logged")
+        self.assertNotIn("Updating", self.deploy(file).output)
+
+    def test_variable_that_the_file_does_not_name(self) -> None:
+        file = web(environment=["BARE", "URL=${INSIDE:-none}"], env_file="web.env", deploy={"replicas": 0})
+        self.write("web.env", "LINE=${IN_LINE:-none}\n")
+        words = ("stack", "env", "set", self.name, "INSIDE=1", "BARE=1", "IN_LINE=1")
+        self.assertNotIn("No service gets", self.swarmctl(*words, "EARLY=1").stdout)
+        self.deploy(file)
+        self.assertIn("No service gets OTHER:", self.swarmctl(*words, "OTHER=1").stdout)
+        file["services"]["web"]["environment"].append("OTHER")
+        self.deploy(file, "--detach")
+        eventually(lambda: self.assertNotIn("No service gets", self.swarmctl(*words, "OTHER=2").stdout))
+
+    @slow
+    def test_build_of_three_services_is_shown_once(self) -> None:
+        self.write("Dockerfile", f"FROM {IMAGE}\nRUN echo compiled\n")
+        service = {"build": ".", "deploy": {"replicas": 0}}
+        said = self.deploy({"services": dict.fromkeys(("web", "worker", "beat"), service)}).output
+        self.assertEqual(said.count("RUN echo compiled"), 1, said)
 
     def test_mistakes_stay_refused(self) -> None:
         self.fails_with("cannot be read", self.deploy, web(secrets=["s"]) | {"secrets": {"s": {"file": "none"}}})

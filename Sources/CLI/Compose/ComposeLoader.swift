@@ -166,13 +166,14 @@ public struct ComposeLoader: Sendable {
         edition?.state(in: &root)
         var diagnostics = reader.diagnostics
         if !stored.isEmpty { diagnostics.mentionedVariables = root.mentionedVariables }
-        if checkout != nil { diagnostics.namedVariables = Set(root.namedVariables(below: "")) }
+        diagnostics.namedVariables = Set(root.namedVariables(below: ""))
         var active = activeProfiles
         if let targetService {
             active += try Field(root: root)["services"]?[targetService]?.written("profiles")?.texts() ?? []
         }
         let disabled = try Profiles.apply(active, to: &root, asked: profiles, &diagnostics)
         try ServiceKeys.adapt(in: &root, &diagnostics)
+        try PayloadFolders.bind(in: &root, self, &diagnostics)
         if let hint = try Edition.apply(to: &root, files: search) {
             diagnostics.warn(hint, at: Place(file: first.name), cause: .hint)
         }

@@ -5,7 +5,7 @@ import SwarmClient
 
 /// Checks for parts of a plan that the cluster cannot apply, before anything is changed.
 extension StackDeployment {
-    /// - Throws: ``CommandFailure`` for an unsupported log driver, unless the service already has it.
+    /// - Throws: ``CommandFailure`` for an unsupported log option, unless the service already has it.
     func checkLogDrivers() throws {
         let faults = plan.services.compactMap { service -> String? in
             guard let fault = plan.logFaults[service.spec.name] else { return nil }

@@ -480,8 +480,8 @@ extension StackReader {
     }
 
     private mutating func readSubnet(_ item: Field, into spec: inout NetworkSpec) throws(ComposeError) {
-        guard let field = item["subnet"] else {
-            for other in try item.members() where !other.key.hasPrefix("x-") {
+        guard let field = item["subnet"], !field.isNullOrEmpty else {
+            for other in try item.members() where !other.key.hasPrefix("x-") && !other.isNullOrEmpty {
                 diagnostics.warn("\(other.path) has no effect without a subnet", at: other.keyPlace)
             }
             return

@@ -34,7 +34,7 @@ enum PortNotation {
         var portProtocol = PortProtocol.tcp
         if let slash = text.lastIndex(of: "/") {
             let name = text[text.index(after: slash)...].lowercased()
-            guard let found = PortProtocol.allCases.first(where: { String(describing: $0) == name }) else {
+            guard let found = name.isEmpty ? .tcp : PortProtocol.allCases.first(where: { "\($0)" == name }) else {
                 throw item.error("has the protocol \"\(name)\", not one of tcp, udp, sctp")
             }
             portProtocol = found

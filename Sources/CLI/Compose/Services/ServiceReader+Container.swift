@@ -120,14 +120,15 @@ extension ServiceReader {
     private func extraHosts(_ field: Field) throws(ComposeError) -> [String] {
         var lines: [String] = []
         for pair in try field.pairs(separators: [":", "="]) {
-            guard var address = pair.value, !address.isEmpty, !pair.key.isEmpty else {
-                throw pair.field.error("must be NAME:ADDRESS")
+            let addresses: [String] = (pair.value ?? "").split(separator: ",").map { String($0) }
+            guard !addresses.isEmpty, !pair.key.isEmpty else { throw pair.field.error("must be NAME:ADDRESS") }
+            for var address in addresses {
+                if address.hasPrefix("["), address.hasSuffix("]") { address = String(address.dropFirst().dropLast()) }
+                guard IPv4Address(address) != nil || address.contains(":") || address == HostGateway.name else {
+                    throw pair.field.error("\"\(address)\" is not an IP address")
+                }
+                lines.append("\(address) \(pair.key)")
             }
-            if address.hasPrefix("["), address.hasSuffix("]") { address = String(address.dropFirst().dropLast()) }
-            guard IPv4Address(address) != nil || address.contains(":") || address == HostGateway.name else {
-                throw pair.field.error("\"\(address)\" is not an IP address")
-            }
-            lines.append("\(address) \(pair.key)")
         }
         return lines
     }

@@ -63,7 +63,7 @@ extension ServiceReader {
     ///
     /// - Returns: whether the file sets the endpoint mode explicitly, with this key or with a label.
     mutating func readEndpointMode() throws(ComposeError) -> Bool {
-        guard let field = service["deploy"]?.written("endpoint_mode") else {
+        guard let field = service["deploy"]?.written("endpoint_mode"), !field.isNullOrEmpty else {
             if spec.labels[StableNames.label] != nil { return true }
             // Stable names are the default, except for jobs, which rarely receive connections.
             if !spec.mode.isJob { spec.hasStableNames = true }

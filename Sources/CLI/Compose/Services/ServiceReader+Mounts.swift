@@ -99,7 +99,8 @@ extension ServiceReader {
         let target = try target(try targetField.nonEmptyText(), targetField)
         stack.diagnostics.misplacedPolicies(in: item)
         let type = try item["type"]?.text() ?? "volume"
-        let source = try item["source"]?.nonEmptyText()
+        // As in Compose, an empty source is none.
+        let source = item["source"]?.isNullOrEmpty == false ? try item["source"]?.text() : nil
         var mount: Mount
         switch type {
         case "bind":

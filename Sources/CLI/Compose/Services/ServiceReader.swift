@@ -214,6 +214,11 @@ struct ServiceReader {
             }
         }
         guard try !logging.members().isEmpty else { return }
+        if !driver.isKnown, let name = logging["driver"] {
+            return stack.diagnostics.warn(
+                "\(name.path): \(driver.fault?.text ?? ""). The lines stay on the node, where `logs` reads them",
+                at: name.place)
+        }
         spec.task.logDriver = driver
         let options = logging["options"]
         for ignored in driver.ignoredOptions {
@@ -298,12 +303,22 @@ extension ServiceReader {
             switch field.key {
             case "source": break
             case "target": use.target = try field.nonEmptyText()
-            case "uid": use.uid = try field.integer()
-            case "gid": use.gid = try field.integer()
+            case "uid": use.uid = try owner(field)
+            case "gid": use.gid = try owner(field)
             case "mode": use.mode = try field.fileMode(&stack.diagnostics)
             default: stack.diagnostics.unsupported(field)
             }
         }
         return use
+    }
+
+    /// Compose ignores the owner of a file's secret, so files have names there, which only the image could resolve.
+    private mutating func owner(_ field: Field) throws(ComposeError) -> UInt32 {
+        let text = try field.text()
+        guard text.first?.isLetter == true || text.hasPrefix("_") else { return try field.integer() }
+        if text != "root" {
+            stack.diagnostics.warn("\(field.path) is a name, so root owns the file: write a number", at: field.place)
+        }
+        return 0
     }
 }

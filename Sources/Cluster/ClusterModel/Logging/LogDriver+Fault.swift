@@ -15,6 +15,10 @@ extension LogDriver {
         }
     }
 
+    public var isKnown: Bool {
+        ["json-file", "local", "journald", "syslog", "gelf", "fluentd", "none"].contains(name)
+    }
+
     public var ignoredOptions: [Fault] { LogSettings(stored: self).ignored }
 
     /// Nil if the settings are accepted. Among several unknown options, the first in alphabetical order is reported.

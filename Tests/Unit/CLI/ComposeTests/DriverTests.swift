@@ -10,12 +10,13 @@ import Testing
         return plan.logFaults["app_web"]?.description
     }
 
-    @Test func unsupportedLogDriversAndOptionsAreReportedWithTheirPosition() throws {
-        let known = "json-file, local, journald, syslog, gelf, fluentd and none are"
-        #expect(
-            try logFault("logging: {driver: splunk, options: {max-size: 1m}}")
-                == "compose.yml:4:23: services.web.logging.driver: the log driver \"splunk\" is not supported: \(known)"
-        )
+    @Test func anUnknownLogDriverIsLeftOutWithAWarning() throws {
+        let plan = try load(webFile("logging: {driver: loki, options: {loki-url: x}}"))
+        #expect(plan.logFaults.isEmpty && plan.services[0].spec.task.logDriver == nil)
+        #expect(plan.warnings.map { $0.description.contains("\"loki\" is not supported") } == [true])
+    }
+
+    @Test func unsupportedLogOptionsAreReportedWithTheirPosition() throws {
         #expect(
             try logFault("logging:\n  options:\n    max-size: 1m\n    colour: a")
                 == "compose.yml:7:17: services.web.logging.options.colour: the log option \"colour\" is not supported by json-file: "

@@ -97,14 +97,30 @@ import Testing
         #expect(fault(webFile("volumes: [\(mount)]")) == message)
     }
 
-    @Test func aSecretFileThatIsADirectoryIsRejected() {
-        let loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv") { _ in throw UnreadableFile.isFolder
+    @Test func aFolderAsASecretIsBoundExceptInACommit() throws {
+        var loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv") { _ in throw UnreadableFile.isFolder
         }
-        #expect(
-            throws: ComposeError(
-                "secrets.s.file names s, which cannot be read: it is a folder",
-                at: Place(file: "compose.yml", line: 1, column: 21))
-        ) { try loader.load(composeFiles(["secrets: {s: {file: ./s}}"])) }
+        let files = composeFiles([webFile("secrets: [s, {source: s, target: /tls}]") + "\nsecrets: {s: {file: s}}"])
+        let plan = try loader.load(files)
+        let mounts = plan.services[0].spec.task.container.mounts
+        #expect(mounts.map(\.target) == ["/run/secrets/s", "/tls"] && plan.secrets.isEmpty)
+        #expect(mounts.allSatisfy { $0.readOnly && $0.boundPath == "/srv/s" })
+        loader.checkout = "/srv"
+        #expect(throws: ComposeError.self) { try loader.load(files) }
+    }
+
+    /// Unset variables leave such values.
+    @Test(arguments: [
+        "volumes: [{type: volume, source: '', target: /a}]", "deploy: {endpoint_mode: ''}", "ports: ['80:80/']",
+    ])
+    func anEmptyValueCountsAsAbsent(keys: String) throws {
+        let network = "\nnetworks: {default: {ipam: {config: [{subnet: '', gateway: ''}]}}}"
+        #expect(try load(webFile(keys) + network).warnings.isEmpty)
+    }
+
+    @Test func aHostMayHaveSeveralAddresses() throws {
+        let plan = try load(webFile("extra_hosts: ['db=10.0.0.1,[::1]']"))
+        #expect(plan.services[0].spec.task.container.hosts == ["10.0.0.1 db", "::1 db"])
     }
 
     /// Compose makes a relative device of a bound volume absolute.

@@ -111,10 +111,10 @@ import Testing
     }
 
     @Test func configReportsTheSameWarningsAndErrorsAsADeployment() throws {
-        let text = webFile("enviroment: {A: 1}\nhostname: $NONE\nlogging: {driver: splunk}")
+        let text = webFile("enviroment: {A: 1}\nhostname: $NONE\nlogging: {options: {colour: a}}")
         let warnings = try printed(text).warnings
         #expect(try warnings.starts(with: load(text).warnings.map(\.description)))
-        #expect(warnings.last?.hasPrefix("compose.yml:6: services.web.logging.driver: the log driver") == true)
+        #expect(warnings.last?.hasPrefix("compose.yml:6: services.web.logging.options.colour: the log option") == true)
         #expect(warnings.count == 3)
         #expect(fault("services: {web: {image: a, tty: maybe}}").contains("tty must be true or false"))
         #expect(throws: ComposeError.self) { try printed("services: {web: {image: a, tty: maybe}}") }

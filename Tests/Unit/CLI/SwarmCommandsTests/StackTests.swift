@@ -374,9 +374,9 @@ import Testing
     }
 
     /// The service was deployed by a version that accepted any log driver.
-    @Test func anUnsupportedLogDriverIsAcceptedOnlyIfAlreadyStored() async throws {
+    @Test func anUnsupportedLogOptionIsRefusedAndAnUnknownDriverIsNot() async throws {
         let old = "  web: {image: \"web:1\", logging: {driver: splunk}}\n"
-        let new = "  api: {image: \"api:1\", logging: {driver: awslogs}}\nnetworks: {default: {internal: true}}\n"
+        let new = "  api: {image: \"api:1\", logging: {options: {colour: a}}}\nnetworks: {default: {internal: true}}\n"
         try await FakeEngine.serve { engine in
             let stored = try await swarmctl(
                 "service", "create", "-d", "--name", "app_web", "--log-driver", "splunk", "web:1", on: engine)
@@ -386,9 +386,8 @@ import Testing
                 let refused = try await swarmctl("stack", "deploy", "-c", file, "app", on: engine)
                 #expect(refused.status == 1)
                 #expect(
-                    refused.stderr.contains("compose.yml:3:43: services.api.logging.driver: the log driver \"awslogs\"")
+                    refused.stderr.contains("services.api.logging.options.colour: the log option")
                 )
-                #expect(!refused.stderr.contains("splunk"))
             }
             #expect(try await state(engine) == before)
             try await withFile("services:\n" + old) { file, _ in
