@@ -322,6 +322,8 @@ public struct ContainerStatus: Hashable, Sendable {
     /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
     public var exposedPort: UInt16 = 0
     public var findings: TaskFindings = []
+    /// The addresses at which the program has admitted a visitor, such as `shop.example.com/`.
+    public var admittedAddresses: [String] = []
     /// The TCP ports at which clients reach the program, sorted. Updated while the task serves or awaits its first check.
     public var listeningPorts: [UInt16] = []
 
@@ -350,7 +352,8 @@ extension ContainerStatus: StructMessage {
         try coder.list(8, "listening_ports", &listeningPorts)
         coder.uses(.listeningPort, if: !listeningPorts.isEmpty)
         try coder.field(9, "findings", &findings.rawValue)
-        coder.uses(.finding, if: !findings.isEmpty)
+        try coder.list(10, "admitted_addresses", &admittedAddresses)
+        coder.uses(.finding, if: hasFindings)
     }
 }
 

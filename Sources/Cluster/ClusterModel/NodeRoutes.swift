@@ -27,7 +27,7 @@ public struct NodeRoutes: Hashable, Sendable {
     /// Whether neighbouring routes were merged, so that the destinations include addresses without a route.
     public var isSummary = false
     public var localOverlaps: [LocalOverlap]
-    /// What the machine cannot give to containers; those of the whole machine come first.
+    /// The limits and protections that the node cannot enforce. Entries that affect all containers come first.
     public var shortfalls: [Shortfall] = []
     /// The gaps in the node's firewall, which it reports together with its routes.
     public var unguardedPorts: [UnguardedPorts] = []

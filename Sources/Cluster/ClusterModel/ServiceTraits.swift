@@ -15,6 +15,12 @@ public struct ServiceTraits: Hashable, Sendable {
     public var isDatabase = false
     /// The host name that its HTTP readiness probe tries besides `localhost`.
     public var probeHost: String?
+    /// The ``FirstAnswer`` of its first route with HTTP/1.1, as text.
+    public var routeRequest: String?
+    /// Whether visitors may never send that request: its host stands for a wildcard, or its route strips a path.
+    public var isRequestGuessed = false
+    /// See ``FirstAnswer/keepVisitorsLabel``.
+    public var keepsVisitors = false
 
     public init() {}
 
@@ -27,6 +33,15 @@ public struct ServiceTraits: Hashable, Sendable {
         if case .http(let http)? = spec.task.container.readiness?.probe {
             probeHost = http.host(among: spec.httpRoutes)
         }
+        keepsVisitors = spec.labels[FirstAnswer.keepVisitorsLabel] == "true"
+        noteRequest(among: spec.httpRoutes)
+    }
+
+    public mutating func noteRequest(among routes: [HTTPRoute]) {
+        guard let route = routes.first(where: { !$0.usesHTTP2 }) else { return }
+        let request = FirstAnswer(route).description
+        routeRequest = FirstAnswer.isAddress(request) ? request : nil
+        isRequestGuessed = route.stripsPath || route.hosts.allSatisfy(\.isWildcard)
     }
 }
 
@@ -39,6 +54,9 @@ extension ServiceTraits: StructMessage {
         try coder.list(3, "dependencies", &dependencies)
         try coder.field(4, "is_database", &isDatabase)
         try coder.field(5, "probe_host", &probeHost)
+        try coder.field(6, "route_request", &routeRequest)
+        try coder.field(7, "is_request_guessed", &isRequestGuessed)
+        try coder.field(8, "keeps_visitors", &keepsVisitors)
     }
 }
 

@@ -107,7 +107,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case jobTimeout
     /// ``BoundFolder``, ``ClusterTask/createdFolders`` and ``DataLoss/isFolder``.
     case boundFolder
-    /// ``ServiceProcedure/edition`` and ``ServiceProcedure/appliesUserNamespace``.
+    /// The fields that ``ServiceProcedure/withoutFileReading`` removes.
     case fileReading
     /// ``TaskFindings``, ``TakenPort`` and ``DoorStatus/refusingRoutes``.
     case finding
@@ -301,7 +301,7 @@ extension Transaction {
         changes.allSatisfy { change in
             guard case .observeTask(_, let status) = change else { return false }
             return status.statedCause == nil && status.quotedBytes == 0
-                && status.container?.listeningPorts.isEmpty != false && status.findings.isEmpty
+                && status.container?.listeningPorts.isEmpty != false && status.container?.hasFindings != true
         }
     }
 

@@ -36,6 +36,8 @@ public struct Agent: Sendable {
     static let startingMessage = "starting"
     private static let uncheckedMessage = "waiting for the first healthy check"
 
+    /// The node's address, at which visitors may reach published ports. Without one, no task gets a ``VisitorCheck``.
+    public var machineHost: String?
     var records: [TaskID: TaskRecord] = [:]
     private var secrets: [SecretID: Secret] = [:]
     private var configs: [ConfigID: Config] = [:]
@@ -611,6 +613,9 @@ extension Agent {
         // Only the preparation sees the image.
         if phase != .prepared { status.container?.exposedPort = record.status.container?.exposedPort ?? 0 }
         status.container?.findings.formUnion(record.status.findings)
+        if status.container?.admittedAddresses.isEmpty == true {
+            status.container?.admittedAddresses = record.status.container?.admittedAddresses ?? []
+        }
         let isNews = record.status != status
         record.phase = phase
         record.status = status
@@ -625,7 +630,8 @@ extension Agent {
         health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
         monitorReadiness(of: record, now: now)
         let owner = record.task.ownerTask.flatMap { records[$0] }
-        ports[record.task.id] = PortMonitor(record, owner: owner, now: now)
+        ports[record.task.id] = PortMonitor(
+            record, owner: owner, traits: traits(of: record.task), machine: machineHost, now: now)
     }
 }
 
@@ -671,12 +677,16 @@ extension Agent {
     public mutating func onProbed(_ id: TaskID, _ answer: ProbeAnswer, now: Instant, wallClock: Timestamp)
         -> [Directive]
     {
-        guard let record = records[id], record.phase == .running, readiness[id] != nil || ports[id]?.firstAnswer != nil
+        guard let record = records[id], record.phase == .running,
+            readiness[id] != nil || ports[id]?.firstAnswer != nil || ports[id]?.visitors != nil
         else { return [] }
+        ports[id]?.visitors?.onAnswer(answer, now: now)
         ports[id]?.firstAnswer?.onAnswer(answer, of: record.task, now: now)
         readiness[id]?.onAnswer(answer.fault, httpStatus: answer.httpStatus, now: now)
         if answer.fault == nil { records[id]?.probeHost = answer.host }
-        return rejudge(record.status, of: id, now: now, wallClock: wallClock)
+        var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
+        if let probe = ports[id]?.dueVisit(now: now) { directives.append(.ask(id, probe)) }
+        return directives
     }
 
     private mutating func rejudge(_ status: TaskStatus, of id: TaskID, now: Instant, wallClock: Timestamp)

@@ -33,6 +33,9 @@ public enum AgentLimits {
     static let refusalTimeout = Duration.seconds(10)
     /// Timeout of one request for a new task's first answer. Frameworks compile and connect during that request.
     static let firstAnswerTimeout = Duration.seconds(30)
+    /// Timeout of one request of a ``VisitorCheck``, and the pause before it repeats one.
+    static let visitTimeout = Duration.seconds(10)
+    static let visitInterval = Duration.seconds(2)
     /// Ports that a task's status names in one list.
     static let namedPorts = 8
     /// A shorter wait for a port is not reported to the managers.

@@ -226,7 +226,7 @@ public struct RandomObjects: Sendable {
         var ports = VersionPorts(
             taskVersion: number(), ports: list { $0.number() }, hasEntryPort: flag(),
             unusedEntryPorts: list { $0.number() })
-        (ports.admittingAddress, ports.isRolledBack) = (text(), flag())
+        (ports.admittedAddresses, ports.isRolledBack) = (list { $0.text() }, flag())
         return ports
     }
 
@@ -274,6 +274,7 @@ public struct RandomObjects: Sendable {
                 container.exposedPort = $0.number()
                 container.listeningPorts = $0.list { $0.number() }
                 container.findings.rawValue = $0.number()
+                container.admittedAddresses = $0.list { $0.text() }
                 return container
             }, isServing: Bool.random(using: &random))
     }

@@ -5,7 +5,7 @@ import Orchestration
 import Primitives
 
 extension Advice {
-    /// Services whose living tasks have hit a limit, or have answered with a redirect to the same address.
+    /// Services whose living tasks have hit a limit, or turn visitors away.
     static func findings(in tables: ClusterTables) -> [Advice] {
         var found: [Advice] = []
         tables.services.forEachUnordered { service in
@@ -19,7 +19,8 @@ extension Advice {
                 else { return }
                 found.append(
                     Advice(
-                        kind: kind, subject: name, summary: summary, details: task.texts(of: finding),
+                        kind: kind, subject: name, summary: summary,
+                        details: task.texts(of: finding.union(.lostVisitors)),
                         remedies: [remedy], stack: service.spec.stack))
             }
             func raise(_ option: String, _ value: String) -> Docker.Remedy {
@@ -29,6 +30,9 @@ extension Advice {
             add(
                 .refusedFork, .refusedFork, "A task of \(name) has run out of processes", raise("--limit-pids", "COUNT")
             )
+            add(
+                [.refusedHost, .lostVisitors], .refusedHost, "\(name) refuses the visitors of its previous version",
+                service.logRemedy)
             add(.redirectLoop, .redirectLoop, "The first answer of \(name) was a redirect to itself", service.logRemedy)
         }
         return found
@@ -41,7 +45,9 @@ extension Advice {
         }
         return Dictionary(grouping: faults, by: \.service).compactMap { name, own -> Advice? in
             guard let service = tables.service(named: name),
-                let route = service.spec.httpRoutes.first(where: { route in own.contains { $0.route == route.number } })
+                let route = service.spec.httpRoutes.first(where: { route in own.contains { $0.route == route.number } }
+                ),
+                !tables.tasks(of: service.id, desiring: .running).contains(where: \.refusesFormerHost)
             else { return nil }
             return Advice(
                 kind: .refusedHost, subject: name,
@@ -53,6 +59,10 @@ extension Advice {
 }
 
 extension ClusterTask {
+    fileprivate var refusesFormerHost: Bool {
+        status.findings.contains([.refusedHost, .lostVisitors]) && !status.state.isTerminal
+    }
+
     func texts(of kinds: TaskFindings) -> [String] {
         status.findings.intersection(kinds).texts(memoryBytes: spec.limits.memoryBytes, pids: spec.limits.pids)
     }

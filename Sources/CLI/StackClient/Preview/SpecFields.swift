@@ -91,6 +91,7 @@ package struct SpecFields {
         spec.Labels?[StackLabels.templates] = nil
         spec.Labels?[ServiceSpec.containerNameLabel] = nil
         spec.Labels?[ExposedPorts.label] = nil
+        spec.Labels?[FirstAnswer.keepVisitorsLabel] = nil
         if spec.EndpointSpec?.Mode == "dnsrr", spec.Labels?[StableNames.label] == StableNames.value {
             spec.EndpointSpec?.Mode = StableNames.mode
             spec.Labels?[StableNames.label] = nil

@@ -28,7 +28,7 @@ package struct MistakeNotices {
 
     /// The findings about the living tasks of the newest specs, each once, and for one task of a service.
     package mutating func findings(
-        _ kinds: TaskFindings = [.limits, .refusals], of facts: [TaskFacts], among tasks: [Docker.Task]
+        _ kinds: TaskFindings = [.limits, .refusals, .lostVisitors], of facts: [TaskFacts], among tasks: [Docker.Task]
     ) -> [String] {
         let living = Set(facts.filter { $0.isCurrent && !$0.state.isTerminal }.map(\.id))
         var services: Set<String?> = []

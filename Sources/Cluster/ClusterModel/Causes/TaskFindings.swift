@@ -4,8 +4,8 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
 
     public init(rawValue: UInt16) { self.rawValue = rawValue }
 
-    /// Its ``FirstAnswer`` was none of the ``refusals``.
-    public static let admitsVisitors = TaskFindings(rawValue: 1)
+    /// One of the ``refusals`` is its answer at all addresses that its predecessor admitted.
+    public static let lostVisitors = TaskFindings(rawValue: 1)
     /// Its first answer was one of ``FirstAnswer/refusingStatuses``.
     public static let refusedHost = TaskFindings(rawValue: 2)
     /// Its first answer was a redirect to the same address, without a cookie.
@@ -19,7 +19,7 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     /// The faults, with their names in the API.
     private static let faults: [(finding: TaskFindings, name: String)] = [
         (.refusedHost, "refused-host"), (.redirectLoop, "redirect-loop"), (.memoryKill, "memory-kill"),
-        (.refusedFork, "refused-fork"),
+        (.refusedFork, "refused-fork"), (.lostVisitors, "lost-visitors"),
     ]
 
     public init(names: [String]) { self.init(Self.faults.filter { names.contains($0.name) }.map { $0.finding }) }
@@ -29,7 +29,10 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     /// A text for each fault, with its remedy. The arguments are the task's limits, or 0 without one.
     public func texts(memoryBytes: Int64 = 0, pids: Int64 = 0) -> [String] {
         var texts: [String] = []
-        if contains(.refusedHost) { texts.append("it answers visitors with 400 or 421. \(FirstAnswer.hostRemedy)") }
+        if contains(.refusedHost) {
+            let whom = contains(.lostVisitors) ? "a host name that the previous version served" : "visitors"
+            texts.append("it answers \(whom) with 400 or 421. \(FirstAnswer.hostRemedy)")
+        }
         if contains(.redirectLoop) {
             texts.append(
                 "it redirects visitors to the address that they asked for. Let the application trust the header "
@@ -51,6 +54,18 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
         }
         return texts
     }
+
+    /// The error of a task whose refusal fails its update.
+    public func error(losing address: String) -> String {
+        "the previous version served \(address), but now \(texts().joined()). If that answer is intended, set x-readiness"
+    }
+}
+
+extension ContainerStatus {
+    /// Whether it uses ``StoredFeature/finding``.
+    public var hasFindings: Bool { !findings.isEmpty || !admittedAddresses.isEmpty }
+
+    public mutating func removeFindings() { (findings, admittedAddresses) = ([], []) }
 }
 
 extension TaskStatus {

@@ -5,9 +5,11 @@ import Primitives
 /// It is a label of the container, so it reaches the nodes with the task, and those before 0.7.0 ignore it.
 public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public static let label = "swarm.first-answer"
+    /// The edition's label of a service without a route: an update fails if it loses the visitors of a published port.
+    public static let keepVisitorsLabel = "swarm.stack.keep-visitors"
     /// The statuses with which applications refuse a host name. A login has others.
     public static let refusingStatuses: [UInt16] = [400, 421]
-    public static let hostRemedy = "Allow the route's host name in the application, as with Django's ALLOWED_HOSTS"
+    public static let hostRemedy = "Allow the visitors' host name in the application, as with Django's ALLOWED_HOSTS"
 
     public let host: String
     /// A route's port, or ``HTTPRoute/exposedPort``.
@@ -34,10 +36,26 @@ public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
         (host, port, path) = (String(name), number, String(text[slash...]))
     }
 
+    /// Whether a node's report is fit for another node's request.
+    public static func isAddress(_ text: String) -> Bool {
+        text.utf8.count <= VersionPorts.addressBytes && text.utf8.allSatisfy { (0x21...0x7e).contains($0) }
+    }
+
     /// The request as a visitor writes it: `shop.example.com/api/`.
     public var address: String { host + path }
 
     public var description: String { host + (port == HTTPRoute.exposedPort ? "" : ":\(port)") + path }
+}
+
+extension PortConfig {
+    /// Whether web servers commonly use the port. Only such ports get a request unasked, because other protocols log it
+    /// as an attack, or ban its sender.
+    public var isUsualForHTTP: Bool {
+        switch targetPort {
+        case 80, 3000...3009, 4000, 5000...5009, 8000...8099, 8888: `protocol` == .tcp
+        default: publishedPort == 80 && `protocol` == .tcp
+        }
+    }
 }
 
 extension ContainerSpec {

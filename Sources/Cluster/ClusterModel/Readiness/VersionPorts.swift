@@ -2,6 +2,12 @@ public import Primitives
 
 /// The TCP ports at which all serving tasks of one version of a service listened, at an address that clients reach.
 public struct VersionPorts: Hashable, Sendable {
+    /// Limits of ``admittedAddresses``.
+    public static let addressCount = 4
+    public static let addressBytes = 512
+    /// An entry of ``admittedAddresses``: the version admitted its machine's address, and listed no host names.
+    public static let anyAddress = "*"
+
     /// See ``Service/taskVersion``.
     public var taskVersion: UInt64
     /// Sorted.
@@ -10,9 +16,9 @@ public struct VersionPorts: Hashable, Sendable {
     public var hasEntryPort: Bool
     /// The other ports that it routed or published, sorted.
     public var unusedEntryPorts: [UInt16]
-    /// The ``FirstAnswer/address`` at which that version admitted visitors; empty if none is known.
-    public var admittingAddress = ""
-    /// Whether the task that has these ports for its predecessor's belongs to a rollback, and so may refuse that address.
+    /// The ``ContainerStatus/admittedAddresses`` of that version.
+    public var admittedAddresses: [String] = []
+    /// Whether the task that has these ports for its predecessor's belongs to a rollback, and so may refuse these addresses.
     public var isRolledBack = false
 
     public init(taskVersion: UInt64, ports: [UInt16], hasEntryPort: Bool, unusedEntryPorts: [UInt16] = []) {
@@ -32,9 +38,9 @@ extension VersionPorts: StructMessage {
         try coder.field(3, "has_entry_port", &hasEntryPort)
         try coder.list(4, "unused_entry_ports", &unusedEntryPorts)
         coder.uses(.listeningPort, if: true)
-        try coder.field(5, "admitting_address", &admittingAddress)
+        try coder.list(5, "admitted_addresses", &admittedAddresses)
         try coder.field(6, "is_rolled_back", &isRolledBack)
-        coder.uses(.finding, if: !admittingAddress.isEmpty || isRolledBack)
+        coder.uses(.finding, if: !admittedAddresses.isEmpty || isRolledBack)
     }
 }
 

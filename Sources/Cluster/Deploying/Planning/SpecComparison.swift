@@ -52,6 +52,8 @@ public struct SpecComparison {
         kept.labels[ServiceSpec.relativeBindsLabel] = former.labels[ServiceSpec.relativeBindsLabel]
         // Exposed ports matter only when a task starts.
         kept.labels[ExposedPorts.label] = former.labels[ExposedPorts.label]
+        // This mark matters only in an update, and the edition of 0.7.0 did not set it.
+        kept.labels[FirstAnswer.keepVisitorsLabel] = former.labels[FirstAnswer.keepVisitorsLabel]
         // Running tasks get a new `container_name` without an update.
         kept.labels[ServiceSpec.containerNameLabel] = former.labels[ServiceSpec.containerNameLabel]
         for (index, place) in spec.task.networks.enumerated() where wanted.containerNameNetworks.contains(place.network)
@@ -64,6 +66,10 @@ public struct SpecComparison {
         // Other inputs of a build have led to the same image.
         if kept.task.container.image == former.task.container.image {
             kept.labels[ServiceSpec.buildLabel] = former.labels[ServiceSpec.buildLabel]
+        }
+        // The first versions stored any log driver, without effect.
+        if kept.task.logDriver == nil, former.task.logDriver?.isKnown == false {
+            kept.task.logDriver = former.task.logDriver
         }
         // Older versions did not store a profile without effect.
         if former.task.container.host.appArmorProfile.isEmpty,

@@ -20,6 +20,10 @@ extension TaskStatus {
         if let ports = container?.listeningPorts, ports.count > ModelLimits.listeningPorts {
             status.container?.listeningPorts = Array(ports.prefix(ModelLimits.listeningPorts))
         }
+        if let addresses = container?.admittedAddresses, !addresses.isEmpty {
+            status.container?.admittedAddresses = addresses.prefix(VersionPorts.addressCount).filter(
+                FirstAnswer.isAddress)
+        }
         return status
     }
 
@@ -63,7 +67,7 @@ extension [Change] {
         let older = map { change -> Change in
             if case .observeTask(let id, var status) = change {
                 status.quotedBytes = 0
-                status.container?.findings = []
+                status.container?.removeFindings()
                 return .observeTask(id, status)
             }
             guard case .observeNode(let id, let status, var description?) = change else { return change }

@@ -91,10 +91,10 @@ struct WithheldFacts {
     ) -> [(task: TaskID, status: TaskStatus)] {
         var reports = reports
         // Findings are stored with a task's first report after all nodes can read them.
-        if reports.contains(where: { !$0.status.findings.isEmpty }),
+        if reports.contains(where: { $0.status.container?.hasFindings == true }),
             StoredFeature.refusal(of: [.finding], in: tables) != nil
         {
-            for index in reports.indices { reports[index].status.container?.findings = [] }
+            for index in reports.indices { reports[index].status.container?.removeFindings() }
         }
         guard reports.contains(where: { $0.status.container?.listeningPorts.isEmpty == false }),
             StoredFeature.refusal(of: [.listeningPort], in: tables) != nil

@@ -46,10 +46,11 @@ extension UpdatePass {
         var found = VersionPorts(
             taskVersion: version, ports: common,
             hasEntryPort: !entry.isDisjoint(with: common), unusedEntryPorts: entry.subtracting(common).sorted())
-        if serving.allSatisfy({ $0.status.findings.isDisjoint(with: .refusals) }),
-            let asked = serving.first(where: { $0.status.findings.contains(.admitsVisitors) })
-        {
-            found.admittingAddress = asked.spec.container.firstAnswer?.address ?? ""
+        if let asked = serving.first(where: { !$0.admittedAddresses.isEmpty }) {
+            found.admittedAddresses = asked.admittedAddresses
+        } else if let known, known.taskVersion == version, serving.allSatisfy({ $0.status.findings.isEmpty }) {
+            // A restarted task serves before it has answered.
+            found.admittedAddresses = known.admittedAddresses
         }
         return found
     }
@@ -62,7 +63,7 @@ extension Service {
     var portsForSuccessor: VersionPorts? {
         var ports = provenPorts
         // An address is stored only if every node reads the mark too.
-        if ports?.admittingAddress.isEmpty == false { ports?.isRolledBack = isRollingBack }
+        if ports?.admittedAddresses.isEmpty == false { ports?.isRolledBack = isRollingBack }
         return ports
     }
 
@@ -81,7 +82,10 @@ extension ClusterTables {
     /// The service whose proven ports a task's report may change.
     func serviceWithOtherPorts(after change: StateChange) -> ServiceID? {
         guard case .task(let before)? = change.before, case .task(let after)? = change.after,
-            after.status.isFullyServing, !before.status.isFullyServing || before.listeningPorts != after.listeningPorts,
+            after.status.isFullyServing
+        else { return nil }
+        if before.admittedAddresses != after.admittedAddresses { return after.serviceID }
+        guard !before.status.isFullyServing || before.listeningPorts != after.listeningPorts,
             after.listeningPorts != services[after.serviceID]?.provenPorts?.ports ?? []
         else { return nil }
         return after.serviceID
@@ -90,4 +94,5 @@ extension ClusterTables {
 
 extension ClusterTask {
     fileprivate var listeningPorts: [UInt16] { status.container?.listeningPorts ?? [] }
+    fileprivate var admittedAddresses: [String] { status.container?.admittedAddresses ?? [] }
 }

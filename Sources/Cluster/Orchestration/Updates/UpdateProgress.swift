@@ -255,6 +255,7 @@ extension Service {
             let old = previousSpec?.task.container
         else { return false }
         let new = spec.task.container
+        if task.status.statedCause?.listenerFault == .refusal { return true }
         return spec.hasRoutes || old.command != new.command || old.arguments != new.arguments
     }
 

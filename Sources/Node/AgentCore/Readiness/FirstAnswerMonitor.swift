@@ -11,17 +11,21 @@ struct FirstAnswerMonitor: Sendable {
     /// The present refusal of a request that the predecessor passes.
     private var refusal: (kind: TaskFindings, since: Instant)?
     private(set) var predecessorAdmits: Bool?
-    /// Empty until the task has answered.
+    /// Whether a refusal is only a finding: see ``ServiceTraits/isRequestGuessed``.
+    private let isGuessed: Bool
+    /// Both are empty until the task has answered.
     private(set) var findings: TaskFindings = []
+    var admittedAddresses: [String] { isAnswered && findings.isEmpty ? [address] : [] }
 
     /// - Returns: nil if the task has a readiness probe, no such label, or no route to the label's port.
-    init?(_ record: TaskRecord, now: Instant) {
+    init?(_ record: TaskRecord, isGuessed: Bool, now: Instant) {
         guard let request = record.task.spec.container.firstAnswer,
             let port = record.task.httpPorts(in: record.status.container)[request.port]
         else { return nil }
         let http = Readiness.HTTP(port: port, path: request.path, statuses: [100...499]).visiting(request.host)
         let probe = Readiness(.http(http), timeout: AgentLimits.firstAnswerTimeout)
         (self.port, address, askedAt) = (port, request.address, now)
+        self.isGuessed = isGuessed
         monitor = ReadinessMonitor(probe, isReady: false, now: now)
     }
 
@@ -33,10 +37,7 @@ struct FirstAnswerMonitor: Sendable {
     /// The task's error while it turns visitors away, and whether that has lasted long enough to fail its update.
     func refusal(at now: Instant) -> (error: String, isLasting: Bool)? {
         guard let (kind, since) = refusal else { return nil }
-        return (
-            "the previous version served \(address), but now \(kind.texts().joined()). If that answer is intended, set x-readiness",
-            now - since >= AgentLimits.refusalTimeout
-        )
+        return (kind.error(losing: address), now - since >= AgentLimits.refusalTimeout)
     }
 
     mutating func dueProbe(now: Instant) -> Readiness? {
@@ -48,14 +49,14 @@ struct FirstAnswerMonitor: Sendable {
     mutating func onAnswer(_ answer: ProbeAnswer, of task: ClusterTask, now: Instant) {
         var fault = answer.fault
         predecessorAdmits = predecessorAdmits ?? answer.predecessorAdmits
-        if let kind = answer.refusal, let former = task.comparedVersion,
-            predecessorAdmits ?? (former.admittingAddress == address)
-        {
+        let wasAdmitted =
+            task.comparedVersion.map { predecessorAdmits ?? $0.admittedAddresses.contains(address) } == true
+        if let kind = answer.refusal, wasAdmitted, !isGuessed {
             refusal = (kind, refusal?.since ?? now)
             fault = "it turns visitors away"
         } else {
             refusal = nil
-            if fault == nil { findings = answer.refusal ?? .admitsVisitors }
+            if fault == nil { findings = answer.refusal?.union(wasAdmitted ? .lostVisitors : []) ?? [] }
         }
         hasTimedOut = now - askedAt >= AgentLimits.firstAnswerTimeout
         // A slow attempt would lengthen the pause, although it has cost the program nothing.

@@ -44,7 +44,7 @@ extension Readiness.HTTP {
         guard code / 100 == 3, let fields = Self.fields(in: answer), fields["set-cookie"] == nil,
             let location = fields["location"], let host = headers["Host"]
         else { return nil }
-        let origins = ["https://\(host)", "https://\(host):443", "//\(host)", ""]
+        let origins = ["https://\(host)", "https://\(host):443", "http://\(host)", "//\(host)", ""]
         return origins.contains { location == $0 + path || location == $0 && path == "/" } ? .redirectLoop : nil
     }
 

@@ -17,6 +17,7 @@ struct PortMonitor: Sendable {
     private var local: [UInt16: String]?
     private var onLoopbackSince: Instant?
     var firstAnswer: FirstAnswerMonitor?
+    var visitors: VisitorCheck?
     private var firstEntryPortAt: Instant?
     private var verdict = ServingRule.Verdict.serves
     /// Whether the task has passed the rule. It keeps its clients from then on, whichever ports it closes.
@@ -24,9 +25,14 @@ struct PortMonitor: Sendable {
     /// Set while the task has left its clients to others, because its sidecar has closed all entry ports.
     private var hasYielded = false
 
-    /// - Parameter owner: for a sidecar. Its new version has to keep the owner's entry ports open.
+    /// - Parameters:
+    ///   - owner: for a sidecar. Its new version has to keep the owner's entry ports open.
+    ///   - machine: see ``Agent/machineHost``.
     /// - Returns: nil for a task to which the cluster leads no clients, or that is a job's and has no entry port.
-    init?(_ record: TaskRecord, owner: TaskRecord? = nil, now: Instant) {
+    init?(
+        _ record: TaskRecord, owner: TaskRecord? = nil, traits: ServiceTraits? = nil, machine: String? = nil,
+        now: Instant
+    ) {
         let (task, status) = (record.task, record.status)
         routed = Set(task.httpPorts(in: status.container).values)
         if let owner, let former = task.predecessorPorts, former.taskVersion != task.serviceVersion {
@@ -45,7 +51,9 @@ struct PortMonitor: Sendable {
             status.state == .running && !status.isUnready && !status.lacksPort
             && status.statedCause?.name != TaskCause.awaitingListener.rawValue
         if waited == .zero { local = [:] }
-        if !hasPassed { firstAnswer = FirstAnswerMonitor(record, now: now) }
+        if hasPassed { return }
+        firstAnswer = FirstAnswerMonitor(record, isGuessed: traits?.isRequestGuessed == true, now: now)
+        visitors = machine.flatMap { VisitorCheck(record, traits: traits, machine: $0) }
     }
 
     mutating func onScan(_ ports: Set<UInt16>, local: [UInt16: String], now: Instant) {
@@ -58,7 +66,11 @@ struct PortMonitor: Sendable {
 
     /// The request for the task's first answer, if one is due.
     mutating func dueProbe(now: Instant) -> Readiness? {
-        hasPassed || unansweredPort == nil ? nil : firstAnswer?.dueProbe(now: now)
+        hasPassed || unansweredPort == nil ? dueVisit(now: now) : firstAnswer?.dueProbe(now: now)
+    }
+
+    mutating func dueVisit(now: Instant) -> Readiness? {
+        visitors.map { open.contains($0.port) } == true ? visitors?.dueProbe(now: now) : nil
     }
 
     private var unansweredPort: UInt16? {
@@ -95,7 +107,10 @@ struct PortMonitor: Sendable {
     ///   - record: the task with its last reported status.
     mutating func judged(_ status: TaskStatus, of record: TaskRecord, otherServes: Bool, now: Instant) -> TaskStatus {
         var status = status
-        status.container?.findings.formUnion(firstAnswer?.findings ?? [])
+        status.container?.findings.formUnion(firstAnswer?.findings ?? visitors?.findings ?? [])
+        if let admitted = firstAnswer?.admittedAddresses ?? visitors?.admittedAddresses, !admitted.isEmpty {
+            status.container?.admittedAddresses = admitted
+        }
         if !hasPassed {
             let isChecked = status.container.map { $0.health != .none || $0.isReady != nil } ?? false
             let rule = ServingRule(
@@ -111,9 +126,13 @@ struct PortMonitor: Sendable {
                 // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
                 if isReturn, firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
             }
+            if verdict == .serves, let visitors, visitors.holds, open.contains(visitors.port) {
+                verdict = ServingRule.Verdict(takesClients: !otherServes, awaited: [visitors.port], failsUpdate: true)
+            }
             if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }
             if status.isServing {
                 hasPassed = verdict == .serves
+                if hasPassed { visitors?.isStrict = false }
                 if !hasPassed { restrict(&status, after: record.status, age: age, now: now) }
             }
         }
@@ -164,7 +183,7 @@ struct PortMonitor: Sendable {
         if verdict.awaited.isSubset(of: open) {
             let fault = isOverdue ? firstAnswer?.fault : nil
             status.message = "waiting until it answers at port \(list)"
-            if let refusal = firstAnswer?.refusal(at: now) {
+            if let refusal = firstAnswer?.refusal(at: now) ?? visitors?.refusal(at: now) {
                 status.statedCause = Cause(cause, subject: refusal.isLasting ? ListenerFault.refusal.rawValue : "")
                 if isOverdue { status.error = refusal.error }
                 return

@@ -31,6 +31,7 @@ extension Agent {
     /// The plan for a ``Directive/ask(_:_:)``.
     public func probePlan(of id: TaskID) -> ProbePlan {
         guard let record = records[id] else { return .readiness(hosts: [nil]) }
+        if ports[id]?.visitors != nil { return .firstAnswer(predecessor: nil) }
         if let request = record.task.spec.container.firstAnswer {
             let isCompared = ports[id]?.firstAnswer?.predecessorAdmits != nil
             return .firstAnswer(predecessor: isCompared ? nil : predecessor(of: record.task, for: request))
@@ -48,10 +49,23 @@ extension Agent {
         for attachment in task.networks {
             if let host = services[.service(attachment.network, task.serviceID)]?.traits?.probeHost { return host }
         }
-        // A service without a network of its own has no traits, but entry nodes have its routes.
+        return http.host(among: siteRoutes(of: task))
+    }
+
+    func traits(of task: ClusterTask) -> ServiceTraits {
+        for attachment in task.networks {
+            if let traits = services[.service(attachment.network, task.serviceID)]?.traits { return traits }
+        }
+        var traits = ServiceTraits()
+        if !task.spec.httpPorts.isEmpty { traits.noteRequest(among: siteRoutes(of: task)) }
+        return traits
+    }
+
+    /// A service without a network of its own has no traits, but entry nodes have its routes.
+    private func siteRoutes(of task: ClusterTask) -> [HTTPRoute] {
         let key = HTTPOrder.site(SiteOrder(name: task.serviceName, labels: [:])).key
-        guard case .site(let site)? = httpOrders?[key] else { return nil }
-        return http.host(among: (try? HTTPRoute.all(in: site.labels)) ?? [])
+        guard case .site(let site)? = httpOrders?[key] else { return [] }
+        return (try? HTTPRoute.all(in: site.labels)) ?? []
     }
 
     private func predecessor(of task: ClusterTask, for request: FirstAnswer) -> (task: TaskID, port: UInt16)? {

@@ -47,7 +47,9 @@ import Testing
         #expect((spec.update.order == .startFirst) == startsFirst && spec.rollback.order == spec.update.order)
         #expect((spec.labels[UpdateOrder.fallbackLabel] != nil) == startsFirst)
         #expect(spec.task.container.labels[FirstAnswer.label] == request)
+        #expect((spec.labels[FirstAnswer.keepVisitorsLabel] != nil) == keys.hasPrefix("ports"))
         let plain = try load(webFile(keys)).services[0].spec
+        #expect(plain.labels[FirstAnswer.keepVisitorsLabel] == nil)
         #expect(plain.update.order == .stopFirst && plain.task.container.labels[FirstAnswer.label] == nil)
     }
 

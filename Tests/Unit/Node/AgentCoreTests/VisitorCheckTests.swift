@@ -1,0 +1,84 @@
+import ClusterModel
+import Primitives
+import Testing
+
+@testable import AgentCore
+
+/// Two releases in turn at a published port. Each is the value of `ALLOWED_HOSTS`, which the application obeys.
+@Suite struct VisitorCheckTests {
+    enum Outcome: Sendable { case passes, warns, fails }
+
+    private let start = Instant(nanoseconds: 1_000_000_000)
+
+    private func begin(_ hosts: String, after former: [String], port: UInt16 = 8000, keeps: Bool) -> VisitorCheck? {
+        var task = ClusterTask(
+            id: TaskID(value: 1), serviceID: ServiceID(value: 1), slot: 1, name: "a_web.1", serviceName: "a_web",
+            serviceVersion: 2, spec: TaskSpec(container: ContainerSpec(image: "web")),
+            status: TaskStatus(state: .assigned))
+        task.spec.container.labels[ClusterTask.stackLabel] = "a"
+        task.spec.container.environment = ["DB_HOST=db", "DJANGO_ALLOWED_HOSTS=\(hosts)"]
+        task.ports = [PortConfig(targetPort: port, publishedPort: 81)]
+        task.predecessorPorts = VersionPorts(taskVersion: 1, ports: [port], hasEntryPort: true)
+        task.predecessorPorts?.admittedAddresses = former
+        var traits = ServiceTraits()
+        traits.keepsVisitors = keeps
+        let record = TaskRecord(task: task, phase: .running, status: task.status, isForgotten: false)
+        return VisitorCheck(record, traits: traits, machine: "10.0.0.1")
+    }
+
+    private func run(_ hosts: String, after former: [String] = [], keeps: Bool = true) throws -> VisitorCheck {
+        var check = try #require(begin(hosts, after: former, keeps: keeps))
+        while case .http(let http)? = check.dueProbe(now: start)?.probe {
+            let host = try #require(http.headers["Host"]).prefix { $0 != ":" }
+            var answer = ProbeAnswer(fault: nil)
+            if hosts != "*", !hosts.split(separator: ",").contains(host) { answer.refusal = .refusedHost }
+            check.onAnswer(answer, now: start)
+        }
+        return check
+    }
+
+    static let updates: [(String, String, Outcome)] = [
+        ("shop.test", "shop.test", .passes), ("shop.test", "new.test,shop.test", .passes),
+        ("old.test,shop.test", "shop.test", .passes), ("localhost,shop.test", "shop.test", .passes),
+        ("shop.test", "*", .passes), ("*", "10.0.0.1", .passes), ("", "", .passes), ("*", "shop.test", .warns),
+        ("shop.test", "shpo.test", .fails), ("localhost,shop.test", "localhost", .fails), ("*", "", .fails),
+        ("*", "localhost", .fails), ("10.0.0.1", "shop.test", .fails), ("localhost", "shop.test", .fails),
+    ]
+
+    @Test(arguments: updates, [true, false])
+    func onlyALossCounts(update: (String, String, Outcome), hasEdition: Bool) throws {
+        let (old, new, outcome) = update
+        let second = try run(new, after: try run(old).admittedAddresses, keeps: hasEdition)
+        let fails = outcome == .fails && hasEdition
+        #expect(second.holds == fails)
+        #expect(second.refusal(at: start + AgentLimits.refusalTimeout)?.isLasting == (fails ? true : nil))
+        #expect(second.findings == (fails || outcome == .passes ? [] : [.refusedHost, .lostVisitors]))
+    }
+
+    @Test func aRefusalThatEndsFailsNothing() throws {
+        var check = try run("", after: ["shop.test/"])
+        let later = start + AgentLimits.visitInterval
+        let probe = check.dueProbe(now: later)
+        #expect(check.holds && probe != nil)
+        check.onAnswer(ProbeAnswer(fault: nil), now: later)
+        #expect(!check.holds && check.findings.isEmpty && check.admittedAddresses == ["shop.test/"])
+    }
+
+    @Test func otherProtocolsAreAskedOnceAtMost() throws {
+        #expect(begin("*", after: [], port: 25, keeps: true) == nil)
+        var check = try #require(begin("*", after: ["shop.test/"], keeps: true))
+        _ = check.dueProbe(now: start)
+        check.onAnswer(ProbeAnswer(fault: "the answer is not HTTP"), now: start)
+        let again = check.dueProbe(now: start + .seconds(5))
+        #expect(again == nil && !check.holds && check.findings.isEmpty)
+    }
+
+    @Test func anUnavailableApplicationIsAwaitedForALimitedTime() throws {
+        var check = try #require(begin("*", after: ["shop.test/"], keeps: true))
+        for second in [0, 20, 40] {
+            let probe = check.dueProbe(now: start + .seconds(second))
+            check.onAnswer(ProbeAnswer(fault: "503", httpStatus: 503), now: start + .seconds(second))
+            #expect(probe != nil && check.holds == (second < 40))
+        }
+    }
+}

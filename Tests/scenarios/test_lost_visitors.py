@@ -1,0 +1,163 @@
+"""Releases that turn visitors away where no route of the edition names their host, and healthy ones that look alike."""
+
+import contextlib
+import http.client
+import unittest
+from pathlib import Path
+
+from test_mistakes import DJANGO_APP, TO_HTTPS, Keys, Site, variables
+
+from harness import IMAGE, Result, eventually, slow
+from peers.databases.cell import Cell
+
+HOST_APP = """
+import os
+def app(request, respond):
+    host, path = request["HTTP_HOST"].partition(":")[0], request["PATH_INFO"]
+    respond("200 OK" if eval(os.environ.get("ADMITS", "True")) else "400 Bad Request", [])
+    return [os.environ["RELEASE"].encode()]
+"""
+
+
+class Visited(Site):
+    """The site is at a published port, unless a test gives it a route."""
+
+    host, path, has_route = "shop.test", "/", False
+
+    def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
+        entry = {} if self.has_route else {"x-http": [], "ports": [f"{self.port}:8000"]}
+        return super().file(entry | keys, has_edition, **others) | {"configs": {"shop.py": {"content": HOST_APP}}}
+
+    def visit(self) -> str:
+        connection = http.client.HTTPConnection(self.bed.address("n1"), 80 if self.has_route else self.port, timeout=30)
+        with contextlib.closing(connection):
+            try:
+                connection.request("POST", self.path, headers={"Host": self.host})
+                answer = connection.getresponse()
+                return f"{answer.status} {answer.read().decode()}"
+            except (OSError, http.client.HTTPException) as error:
+                return repr(error)
+
+    def update(self, old: Keys, new: Keys, has_edition: bool, **keys: object) -> Result:
+        first = self.deploy(self.file(variables(RELEASE="1", **old) | keys, has_edition))
+        self.assertNotIn("ALLOWED_HOSTS", first.output)
+        self.becomes(self.visit, "200 1")
+        with self.visitors() as self.answers:
+            return self.deploy(self.file(variables(**new) | keys, has_edition), must_succeed=False, seconds=240)
+
+    def is_named(self, old: Keys, new: Keys, words: str, kind: str, has_edition: bool = False, **keys: object) -> None:
+        result = self.update(old, new, has_edition, **keys)
+        self.assertEqual((result.status, result.stderr.count(words)), (0, 1), result.output)
+        eventually(lambda: self.assertIn(f"{kind}/{self.name}_web", self.advice()))
+
+    def is_held(self, old: Keys, new: Keys, words: str) -> None:
+        result = self.update(old, new, has_edition=True)
+        self.assertEqual((result.status, self.answers), (2, {"200 1"}), result.output)
+        self.assertRegex(result.stderr, f"previous version served .*{words}.*x-readiness")
+
+    def is_green(self, old: Keys, new: Keys, has_edition: bool = True, **keys: object) -> None:
+        result = self.update(old, new, has_edition, **keys)
+        self.assertEqual(result.status, 0, result.output)
+        self.assertNotRegex(result.output + self.advice(), "ALLOWED_HOSTS|redirect")
+
+
+@unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
+class LostVisitors(Visited):
+    def test_refusal_at_a_port_is_named(self) -> None:
+        self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host")
+
+    def test_refusal_at_a_port_fails_with_the_edition(self) -> None:
+        self.is_held({}, {"ADMITS": "host == 'localhost'"}, "ALLOWED_HOSTS")
+
+    def test_site_that_admits_only_its_own_name(self) -> None:
+        self.is_green(*[{"ADMITS": "host == 'shop.test'"}] * 2)
+        self.becomes(self.visit, "200 2")
+
+    def routed(self, **route: object) -> Keys:
+        self.has_route, self.host = True, f"ann.{self.name}.test"
+        return {"x-http": {"host": self.host, "port": 8000} | route}
+
+    @slow
+    def test_refusal_at_a_route_is_named_without_the_edition(self) -> None:
+        self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host", **self.routed())
+
+    def still_deploys(self, admits: str, route: Keys) -> None:
+        """The edition's request is one that no visitor sends."""
+        result = self.update({}, {"ADMITS": admits}, True, **route)
+        self.assertEqual(result.status, 0, result.output)
+        self.becomes(self.visit, "200 2")
+        self.assertIn("with 400", result.stderr)
+
+    @slow
+    def test_wildcard_whose_tenants_do_not_include_www(self) -> None:
+        self.still_deploys("host.startswith('ann.')", self.routed(host=f"*.{self.name}.test"))
+
+    @slow
+    def test_api_behind_a_stripped_path_that_refuses_its_root(self) -> None:
+        self.path = "/api/items"
+        self.still_deploys("path == '/items'", self.routed(path="/api", strip_path=True))
+
+    @slow
+    def test_other_protocols(self) -> None:
+        """The server at a web port gets one request, and the one at another port none."""
+        for release in "12":
+            services = {
+                name: {
+                    "image": IMAGE,
+                    "init": True,
+                    "command": ["nc", "-ll", "-p", str(port), "-e", "sh", "-c", "echo asked >&2; echo 220 ready"],
+                    "ports": [f"{self.port + offset}:{port}"],
+                    "environment": {"RELEASE": release},
+                }
+                for name, port, offset in (("odd", 8000, 0), ("mail", 2525, 1000))
+            }
+            self.assertEqual(self.deploy({"x-swarm-edition": 2027, "services": services}).stderr, "")
+        logs = [self.swarmctl("service", "logs", f"{self.name}_{name}").output for name in services]
+        self.assertEqual([log.count("asked") for log in logs], [2, 0])
+
+
+def hosts(names: str, code: str = "") -> Keys:
+    return {"ALLOWED_HOSTS": names, "AT_START": f"ALLOWED_HOSTS = os.environ['ALLOWED_HOSTS'].split(','); {code}"}
+
+
+@slow
+class DjangoAtAPort(Visited, Cell):
+    budget_seconds = 400
+
+    def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
+        self.build("notes:1")
+        web = {"image": "notes:1", "volumes": [], "entrypoint": "python3 -Bm gunicorn --chdir / -b :8000"}
+        file = super().file(web | {"command": "shop:app"} | keys, has_edition, **others)
+        return file | {"configs": {"shop.py": {"content": DJANGO_APP}}}
+
+    def test_misspelt_name_is_named(self) -> None:
+        self.is_named(hosts("localhost,shop.test"), hosts("localhost,shpo.test"), "ALLOWED_HOSTS", "refused-host")
+
+    def test_misspelt_name_is_held(self) -> None:
+        self.is_held(hosts("shop.test"), hosts("shpo.test"), "ALLOWED_HOSTS")
+
+    def test_lost_variable_is_held(self) -> None:
+        self.is_held(hosts("*"), hosts(""), "ALLOWED_HOSTS")
+
+    def test_redirect_to_itself_is_named(self) -> None:
+        self.is_named(hosts("*"), hosts("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER", "redirect-loop")
+
+    def test_redirect_to_itself_is_held(self) -> None:
+        self.is_held(hosts("shop.test"), hosts("shop.test", TO_HTTPS), "SECURE_PROXY_SSL_HEADER")
+
+    def test_first_list_of_names_deploys_with_a_warning(self) -> None:
+        self.is_named(hosts("*"), hosts("shop.test"), "ALLOWED_HOSTS", "refused-host", has_edition=True)
+        self.becomes(self.visit, "200 2")
+
+    def test_shorter_list_of_names(self) -> None:
+        self.is_green(hosts("localhost,old.test,shop.test"), hosts("shop.test"))
+
+    def test_new_login(self) -> None:
+        self.is_green(hosts("shop.test"), hosts("shop.test", "home = lambda request: HttpResponseRedirect('/login/')"))
+
+    def test_redirect_that_trusts_a_proxy(self) -> None:
+        trust = "SECURE_PROXY_SSL_HEADER = ('HTTP_X_FORWARDED_PROTO', 'https')"
+        self.is_green(hosts("shop.test"), hosts("shop.test", f"{TO_HTTPS}; {trust}"))
+
+    def test_intended_move(self) -> None:
+        self.is_green(hosts("shop.test"), hosts("new.test"), **{"x-readiness": {"tcp": 8000}})
