@@ -26,7 +26,8 @@ class Distribution:
         self.log = folder / "log"
         folder.mkdir()
         storage = {"filesystem": {"rootdirectory": str(folder / "data")}}
-        (folder / "config.yml").write_text(json.dumps({"version": 0.1, "storage": storage, "http": {"addr": f":{PORT}"}}))
+        settings = {"version": 0.1, "storage": storage, "http": {"addr": f":{PORT}"}}
+        (folder / "config.yml").write_text(json.dumps(settings))
         start = f"cd {shlex.quote(str(folder))} && docker-registry serve config.yml >log 2>errors &"
         case.bed.on("registry", "sh", "-c", f"({start}) >/dev/null 2>&1")
         wait_for("the registry answers", self.answers)
@@ -62,7 +63,8 @@ class Distribution:
             self.call("PUT", f"/v2/{repository}/manifests/{digest(manifest)}", manifest, **{"Content-Type": kind})
             entry = {"mediaType": kind, "digest": digest(manifest), "size": len(manifest)}
             platforms = [{"os": "linux", "architecture": architecture}, {"os": "unknown", "architecture": "unknown"}]
-            index = {"schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": [entry | {"platform": p} for p in platforms]}
+            entries = [entry | {"platform": platform} for platform in platforms]
+            index = {"schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": entries}
             manifest, kind = json.dumps(index).encode(), INDEX_TYPE
         self.call("PUT", f"/v2/{repository}/manifests/{tag}", manifest, **{"Content-Type": kind})
         return digest(manifest)

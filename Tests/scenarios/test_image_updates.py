@@ -87,7 +87,8 @@ class ImageUpdates(UpdateCase):
         newer = self.publish("two", store(2))
         self.registry.publish(f"{self.name}:1.1")
         self.assertEqual(self.outdated()["NewerDigest"], newer)
-        self.assertIn(f"image: {self.registry.host}/{self.name}:1.1", self.swarmctl("stack", "outdated", self.name).text)
+        text = self.swarmctl("stack", "outdated", self.name).text
+        self.assertIn(f"image: {self.registry.host}/{self.name}:1.1", text)
         # No schedule of this cluster has been due yet, so this one is due at once.
         self.swarmctl("service", "update", "--label-add", f"swarm.auto-update={EVERY_MINUTE}", f"{self.name}_web")
         self.await_messages("image-updated")
@@ -117,7 +118,8 @@ class ImageUpdates(UpdateCase):
         self.registry.publish("many0:1.0")
         before = len(self.registry.requests("/v2/many"))
         rows = json.loads(self.swarmctl("stack", "outdated", "--json", self.name).text)["Services"]
-        self.assertEqual([row["Name"].split("_")[1] for row in rows if "NewerDigest" in row], ["s0", "s30", "s60", "s90"])
+        moved = [row["Name"].split("_")[1] for row in rows if "NewerDigest" in row]
+        self.assertEqual(moved, ["s0", "s30", "s60", "s90"])
 
         def methods() -> list[str]:
             lines = self.registry.requests("/v2/many")[before:]
@@ -191,7 +193,8 @@ class UpdatesWithData(UpdateCase):
         (self.folder / "backups").rename(self.folder / "unmounted")
         self.publish("two", store(2))
         self.assertEqual(self.update(must_succeed=False).status, 2)
-        self.assertIn(f"the backup of {self.name}_data", self.swarmctl("status", "--since", "1h", must_succeed=False).text)
+        history = self.swarmctl("status", "--since", "1h", must_succeed=False).text
+        self.assertIn(f"the backup of {self.name}_data", history)
         self.assertEqual(self.page(), "one")
         (self.folder / "unmounted").rename(self.folder / "backups")
 
