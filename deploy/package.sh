@@ -84,7 +84,7 @@ Architecture: $architecture
 Maintainer: The swarm project <swarm@localhost>
 Installed-Size: $(find "$root" -path "$root/DEBIAN" -prune -o -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')
 Depends: ${needed//$'\n'/, }, ca-certificates, init-system-helpers (>= 1.54)
-Recommends: apparmor, git, haproxy (>= 2.6), kmod, nftables, openssh-client, restic, tzdata
+Recommends: apparmor, curl, git, haproxy (>= 2.6), kmod, nftables, openssh-client, restic, tzdata
 Section: admin
 Priority: optional
 Description: container cluster orchestrator

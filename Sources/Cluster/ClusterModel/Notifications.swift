@@ -26,6 +26,7 @@ public enum NotificationFormat: UInt8, Hashable, Sendable, CaseIterable, FieldEn
     case json, slack, discord, ntfy
     /// A regular request without content, instead of messages.
     case ping
+    case mail, telegram
 }
 
 /// The administrator's settings for one receiver.
@@ -33,7 +34,7 @@ public struct NotificationTarget: Hashable, Sendable {
     public var format = NotificationFormat.json
     /// Contains no account. No API returns it.
     public var url = ""
-    /// The `Authorization` header; may be empty. No API returns it.
+    /// The `Authorization` header, which also holds the account of a mail server; may be empty. No API returns it.
     public var authorization = ""
     /// Zero unless the format is `ping`.
     public var pingInterval = Duration.zero
@@ -65,6 +66,7 @@ extension NotificationReceiver: StructMessage {
         try coder.field(6, "delivered_at", &deliveredAt)
         try coder.field(7, "fault", &fault)
         try coder.field(8, "failing_since", &failingSince)
+        coder.uses(.messageChannel, if: target.format == .mail || target.format == .telegram)
     }
 }
 

@@ -44,6 +44,14 @@ enum NotificationLimits {
     static let textBytes = 4000
     static let discordBytes = 2000
     static let titleBytes = 120
+    static let mailBytes = 64 << 10
+    static let mailRecipients = 16
+    /// RFC 5321 section 4.5.3.1.3, without the angle brackets.
+    static let mailboxBytes = 254
+    /// The text in one encoded word. After `Subject: `, it stays within RFC 2047's 76 characters of a line.
+    static let encodedWordBytes = 39
+    /// RFC 2045 section 6.7, without the `=` that continues a line.
+    static let quotedLineBytes = 75
 
     /// A test reads this much of a refusal, and shows ``lineBytes`` of it.
     static let refusalBytes = 4096

@@ -80,12 +80,25 @@ struct NotificationMessage {
             request.headers.merge(["Content-Type": "text/plain; charset=utf-8", "Title": title]) { $1 }
             if incidents.contains(where: { $0.rank == 0 }) { request.headers["Priority"] = "high" }
             request.body = Array(text().utf8)
+        case .telegram:
+            let chat = try TelegramChat(url: target.url)
+            (request.url, request.body) = (chat.endpoint, try chat.body(text: text()))
+        case .mail:
+            let envelope = try MailEnvelope(target)
+            (request.envelope, request.headers) = (envelope, [:])
+            request.body = envelope.message(subject: subject, text: text(bytes: NotificationLimits.mailBytes))
+            return request
         }
         if !target.authorization.isEmpty { request.headers["Authorization"] = target.authorization }
         return request
     }
 
     private var ranked: [Incident] { incidents.sorted { ($0.rank, $0.event) < ($1.rank, $1.event) } }
+
+    private var subject: String {
+        let first = ranked.first?.headline.singleLine(bytes: NotificationLimits.titleBytes) ?? "TEST"
+        return "[swarm] \(first)" + (incidents.count > 1 ? " (and \(incidents.count - 1) more)" : "")
+    }
 
     /// A header's value, encoded by RFC 2047 unless it is ASCII that cannot be taken for such an encoding.
     private var title: String {

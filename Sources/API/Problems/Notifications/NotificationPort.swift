@@ -13,6 +13,8 @@ public struct NotificationRequest: Hashable, Sendable {
     public var body: [UInt8]?
     /// How much of a refusal's body is read.
     public var refusalBytes = 0
+    /// Set for a mail, whose ``body`` is the message without its `Date` and `Message-ID`.
+    public var envelope: MailEnvelope?
 
     public init(url: String, headers: [String: String], body: [UInt8]?) {
         self.url = url

@@ -10,6 +10,10 @@ extension NotificationReceiver {
         try Self.check(name: name)
         let address = try ReceiverAddress(settings.URL ?? "")
         (target.url, target.authorization) = (address.url, address.authorization)
+        if address.usualFormat == .mail {
+            try setMail(settings)
+            return
+        }
         if let token = settings.Token {
             try demand(address.authorization.isEmpty, "the URL has an account: leave out either that or the token")
             try demand(token.isOneWord, "the token must be \(String.oneWordRule)")
@@ -23,12 +27,33 @@ extension NotificationReceiver {
                 "--ping needs an interval from 10s to 24h, such as 5m")
         } else if let text = settings.Format {
             target.format = NotificationFormat.allCases.first { $0.name == text } ?? .ping
-            try demand(!isPinged, "--format must be json, slack, discord or ntfy")
+            try demand(
+                !isPinged && target.format != .mail,
+                "--format must be json, slack, discord, ntfy or telegram; for mail, the URL begins with smtp://")
         } else {
             target.format = address.usualFormat
         }
         try demand(
             target.format != .ntfy || !address.path.isEmpty, "ntfy needs a topic in the URL, as in https://HOST/TOPIC")
+        if target.format == .telegram { _ = try TelegramChat(url: target.url) }
+    }
+
+    private mutating func setMail(_ settings: Docker.ReceiverSettings) throws(Failure) {
+        try demand(
+            settings.Ping == nil && (settings.Format ?? "mail") == "mail",
+            "a mail server takes neither --ping nor --format")
+        target.format = .mail
+        if let password = settings.Token {
+            let user = try MailEnvelope(target).account ?? ""
+            try demand(
+                user.last == ":" && user.count { $0 == ":" } == 1,
+                "with a password from --token-stdin, the URL names only the user: smtp://USER@HOST")
+            try demand(
+                (1...NotificationLimits.addressBytes).contains(password.utf8.count),
+                "the password must have 1 to \(NotificationLimits.addressBytes) bytes")
+            target.authorization = "Basic " + DockerJSON.base64(Array((user + password).utf8))
+        }
+        _ = try MailEnvelope(target)
     }
 
     static func check(name: String) throws(Failure) {
@@ -55,6 +80,8 @@ extension NotificationFormat {
         case .discord: "discord"
         case .ntfy: "ntfy"
         case .ping: "ping"
+        case .mail: "mail"
+        case .telegram: "telegram"
         }
     }
 }
@@ -67,8 +94,11 @@ private struct ReceiverAddress {
     let path: [Substring]
 
     init(_ text: String) throws(Failure) {
-        guard let scheme = ["http://", "https://"].first(where: { text.lowercased().hasPrefix($0) }) else {
-            throw Failure(.invalidArgument, "the URL must begin with https:// or http://")
+        guard
+            let scheme = ["http://", "https://", "smtp://", "smtps://"].first(where: { text.lowercased().hasPrefix($0) }
+            )
+        else {
+            throw Failure(.invalidArgument, "the URL must begin with https://, http://, smtp:// or smtps://")
         }
         try demand(text.isOneWord, "the URL must be \(String.oneWordRule): percent-encode other characters")
         let rest = text.dropFirst(scheme.count).prefix { $0 != "#" }
@@ -102,7 +132,9 @@ private struct ReceiverAddress {
     }
 
     var usualFormat: NotificationFormat {
-        switch host.split(separator: ".").suffix(2).joined(separator: ".") {
+        if url.hasPrefix("smtp") { return .mail }
+        return switch host.split(separator: ".").suffix(2).joined(separator: ".") {
+        case "telegram.org" where (try? TelegramChat(url: url)) != nil: .telegram
         case "slack.com", "slack-gov.com": .slack
         case "discord.com", "discordapp.com": .discord
         default: host.split(whereSeparator: { "-_.".contains($0) }).contains("ntfy") ? .ntfy : .json
@@ -110,7 +142,21 @@ private struct ReceiverAddress {
     }
 }
 
-private func demand(_ isMet: Bool, _ rule: String) throws(Failure) {
+/// The parameters in a URL's query, of which only these are allowed, each once. A `+` is no space, as in an address.
+func parameters(of url: String, among names: [String]) throws(Failure) -> [String: String] {
+    var found: [String: String] = [:]
+    for pair in url.drop(while: { $0 != "?" }).dropFirst().split(separator: "&") {
+        let name = String(pair.prefix { $0 != "=" })
+        let value = PercentCoding.decode(pair.dropFirst(name.count + 1), plusIsSpace: false)
+        try demand(
+            names.contains(name) && found[name] == nil && value != nil,
+            "the URL takes each of these parameters once, and no others: \(names.joined(separator: ", "))")
+        found[name] = value
+    }
+    return found
+}
+
+func demand(_ isMet: Bool, _ rule: String) throws(Failure) {
     if !isMet { throw Failure(.invalidArgument, rule) }
 }
 

@@ -6,7 +6,7 @@ import SwarmClient
 
 struct NotifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "notify", abstract: "Send the cluster's problems to a chat, a phone or a webhook",
+        commandName: "notify", abstract: "Send the cluster's problems to a chat, a phone, a mailbox or a webhook",
         subcommands: [NotifyAdd.self, NotifyList.self, NotifyTest.self, NotifyRemove.self])
 
     /// Keeps a URL that was typed instead of a name out of the request's path, which errors and logs quote.
@@ -31,20 +31,23 @@ struct NotifyAdd: EngineCommand {
             EXAMPLES
               swarmctl notify add ops https://ntfy.example/ops
               swarmctl notify add --format slack chat - <url.txt
+              swarmctl notify add --token-stdin mail 'smtp://ops@mail.example?from=ops@example.com&to=me@example.com'
+              swarmctl notify add phone 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'
               swarmctl notify add --ping 5m alive https://checks.example/ping/KEY
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: "Format of the messages: json, slack, discord or ntfy (default: by the URL's host, else json)")
+    @Option(help: "Format of the messages: json, slack, discord, ntfy or telegram (default: by the URL, else json)")
     var format: String?
-    @Flag(help: "Read a bearer token from standard input") var tokenStdin = false
+    @Flag(help: "Read a bearer token, or a mail server's password, from standard input") var tokenStdin = false
     @Option(
         help: ArgumentHelp(
             "Send no messages, but a GET at this interval, for a service that alerts when it stops",
             valueName: "interval"))
     var ping: String?
     @Argument(help: "Name of the receiver") var name: String
-    @Argument(help: "URL of the webhook or topic, or - to read it from standard input") var url: String
+    @Argument(help: "URL of the webhook, topic, bot or mail server, or - to read it from standard input") var url:
+        String
 
     func run(_ engine: EngineClient) async throws {
         if tokenStdin, url == "-" { throw CommandFailure("standard input can give the URL or the token, but not both") }
@@ -55,7 +58,7 @@ struct NotifyAdd: EngineCommand {
         let added = try await engine.newer {
             try await engine.post(["receivers"], [], settings, as: Docker.ReceiverStatus.self)
         }
-        let choice = format == nil ? " (--format chooses another)" : ""
+        let choice = format == nil && added.Format != "mail" ? " (--format chooses another)" : ""
         let content = ping == nil ? "messages in the format \(added.Format)\(choice)" : "a \(added.shownFormat)"
         Console.line("\(added.Replaced == true ? "Replaced" : "Added") \(added.Name), which gets \(content).")
         Console.line("Try it: swarmctl notify test \(added.Name)")

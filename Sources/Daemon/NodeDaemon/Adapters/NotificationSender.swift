@@ -19,6 +19,7 @@ struct NotificationSender: NotificationPort {
     private static let refusalTimeout = Duration.seconds(2)
 
     func send(_ notification: NotificationRequest) async -> NotificationOutcome {
+        if let envelope = notification.envelope { return await MailSender(envelope).send(notification.body ?? []) }
         var configuration = HTTPClient.Configuration(redirectConfiguration: .disallow)
         configuration.connectionPool.retryConnectionEstablishment = false
         let proxies = try? ProxySettings(environment: { getenv($0).map { String(cString: $0) } })

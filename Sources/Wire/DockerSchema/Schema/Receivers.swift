@@ -5,9 +5,9 @@ extension Docker {
     public struct ReceiverSettings: Codable, Hashable, Sendable {
         public var Name: String?
         public var URL: String?
-        /// `json`, `slack`, `discord` or `ntfy`; nil lets the URL's host decide.
+        /// `json`, `slack`, `discord`, `ntfy`, `telegram` or `mail`; nil lets the URL decide.
         public var Format: String?
-        /// A bearer token.
+        /// A bearer token, or the password of a mail server's user.
         public var Token: String?
         /// An interval such as `5m`. The receiver then gets pings instead of messages.
         public var Ping: String?
@@ -17,7 +17,7 @@ extension Docker {
 
     public struct ReceiverStatus: Codable, Hashable, Sendable {
         public var Name: String
-        /// `json`, `slack`, `discord`, `ntfy` or `ping`.
+        /// `json`, `slack`, `discord`, `ntfy`, `telegram`, `mail` or `ping`.
         public var Format: String
         public var PingSeconds: Int64?
         /// The number of events that it has not accepted yet.

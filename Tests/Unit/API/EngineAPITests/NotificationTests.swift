@@ -220,10 +220,44 @@ private struct NotifiedWorld {
         ("https://ntfy.example/ops", "ntfy"), ("HTTPS://:tk_1@My-Ntfy.example:8443/ops", "ntfy"),
         ("https://hooks.slack.com/services/T/B/x", "slack"), ("https://discord.com/api/webhooks/1/x", "discord"),
         ("https://discord.com/api/webhooks/1/x/slack?wait=true", "discord"), ("http://[fd00::1]:80/ntfy", "json"),
-        ("https://slack.com@slack.com.example/", "json"),
+        ("https://slack.com@slack.com.example/", "json"), ("SMTPS://ntfy.example?from=a@b.c&to=d@e.f", "mail"),
+        ("https://api.telegram.org/bot1:x/sendMessage?chat_id=-1", "telegram"),
+        ("https://api.telegram.org/bot1:x/sendMessage?chat_id=-1&text=alarm", "json"),
     ])
     func `The host decides the format`(url: String, format: String) throws {
         #expect(try receiver("ops", url).target.format.name == format)
+    }
+
+    @Test(arguments: [
+        "smtp://m.test?from=a@b.c", "smtp://m.test?from=a@b.c&to=d@e.f%0D%0ABcc:g",
+        "smtp://m.test?from=a..b@b.c&to=d@e.f",
+        "smtp://m.test/x?from=a@b.c&to=d@e.f", "smtp://m.test?from=a@b.c&to=d@e.f&to=g@e.f",
+        "smtp://u:p@m.test?from=a@b.c&to=d@e.f&tls=none", "smtp://u:p%0Ainsecure@m.test?from=a@b.c&to=d@e.f",
+    ])
+    func `A mail's addresses and account are checked`(url: String) {
+        #expect(throws: Failure.self) { try receiver("ops", url) }
+    }
+
+    @Test(arguments: 0..<20 as Range<UInt64>)
+    func `Any text stays text in a mail and its subject`(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        let pieces = ["\r\nBcc: x@y.z", "\n.\n", " \n", "🐝", "=?UTF-8?Q?a?=", "=41", "\u{301}", "%", "abcdefgh"]
+        let text = "é" + (0...seed * 9).compactMap { _ in pieces.randomElement(using: &random) }.joined()
+        let envelope = try MailEnvelope(try receiver("ops", "smtp://m.test?from=a@b.c&to=d+x@e.f").target)
+        let bytes = envelope.message(subject: text, text: text)
+        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\r\n", omittingEmptySubsequences: false)
+        #expect(lines.allSatisfy { $0.utf8.count <= 76 && $0.utf8.allSatisfy { (0x20...0x7e).contains($0) } })
+        let head = lines.prefix { !$0.isEmpty }
+        #expect(head.count(where: { $0.first != " " }) == 7 && head.contains("To: d+x@e.f"))
+        let words = head.map { $0.split(separator: "?") }.filter { $0.count == 5 }
+        let subject = words.map {
+            String(validating: DockerJSON.bytes(base64: String($0[3])) ?? [], as: UTF8.self) ?? ""
+        }
+        #expect(subject.joined() == text)
+        let body = lines.dropFirst(head.count + 1).dropLast().map { $0.last == "=" ? String($0.dropLast()) : $0 + "\n" }
+        let escaped = body.joined().replacing("%", with: "=25").replacing("=", with: "%")
+        let decoded = try #require(PercentCoding.decode(escaped[...], plusIsSpace: false))
+        #expect(Array(decoded.utf8) == Array((text + "\n").utf8))
     }
 
     @Test func `No refusal quotes the URL, and no accepted URL keeps its account`() throws {
