@@ -41,6 +41,7 @@ BASIC_TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump bind9-dnsutils
 BASIC_TEST_DEPS += haproxy pebble openssl python3-gunicorn conntrack xfsprogs btrfs-progs openssh-client tzdata gnupg gpgv
 # Those that the other tests use in addition.
 TEST_DEPS := iperf3 python3-docker systemd openssh-server sudo bind9 nghttp2-server ufw vde-wirefilter vdeplug
+TEST_DEPS += python3-aiosmtpd lexicon publicsuffix pdns-server pdns-backend-sqlite3
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
 CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server

@@ -40,7 +40,7 @@ if [ "$1" = --remove ]; then
     rm -f "${2%/}/$(needrestart_file "$3")"
     cd "${2%/}$3"
     rm -rf share/doc/swarmd/{examples,manual}
-    rm -f lib/swarm/sshd-setup
+    rm -f lib/swarm/{sshd-setup,dns-lexicon}
     # Only the archive has these.
     rm -f share/doc/swarmd/{copyright,notices.gz} lib/swarm/libisal.so.2
     rmdir share/doc/swarmd lib/swarm 2>/dev/null || true
@@ -68,6 +68,7 @@ for unit in deploy/systemd/*.service; do
 done
 install -D -m 644 deploy/sysusers.conf "$system/sysusers.d/swarmd.conf"
 install -D -m 755 deploy/sshd-setup "$to/lib/swarm/sshd-setup"
+install -D -m 755 deploy/dns-lexicon "$to/lib/swarm/dns-lexicon"
 # Later files win, so the prefix 00 lets any file of the administrator override this one.
 install -D -m 644 deploy/sysctl.conf "$system/sysctl.d/00-swarmd.conf"
 rm -f "$system/sysctl.d/60-swarmd.conf"

@@ -28,7 +28,7 @@ class Request(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_POST = respond  # noqa: N815
+    do_GET = do_POST = do_DELETE = respond  # noqa: N815
 
     def forward(self, address: str, port: int, tls: ssl.SSLContext | None, added: dict[str, str]) -> Answer:
         with contextlib.closing(http.client.HTTPConnection(address)) as origin:

@@ -66,6 +66,10 @@ public struct EngineAPI: Sendable {
     var grant: Grant?
     /// The deployment that the request says it belongs to.
     var deploymentID: String?
+    /// Sets and removes a record at a new DNS provider. Without the daemon's implementation, no provider is accepted.
+    public var tryDNSProvider: @Sendable (ACMESettings) async throws -> Void = { _ in
+        throw Failure(.unavailable, "this engine reaches no DNS provider")
+    }
     /// Admits nobody until the daemon has called `admitUsers`.
     var users = UserGate(applied: { nil }, now: { .zero })
 

@@ -1,5 +1,8 @@
 /// All limits and timeouts of this module.
 public enum EngineLimits {
+    /// The name of a DNS provider, and all its credentials together.
+    static let dnsProviderBytes = 24
+    static let dnsCredentialBytes = 16 << 10
     /// The front door's settings: trusted proxies, the size of the ACME roots, and that of a URL, key or path.
     static let trustedProxies = 256
     static let acmeRootsBytes = 64 << 10

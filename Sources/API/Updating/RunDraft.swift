@@ -113,7 +113,7 @@ struct RunDraft {
             return own
         }
         var planner = StackPlanner(stack: run.stack, wanted: wanted, present: services.map { PresentService($0.spec) })
-        planner.rollsBack = true
+        (planner.rollsBack, planner.doorPorts) = (true, tables.doorPorts)
         planner.failing = Set(services.filter { tables.isFailing($0, at: now) }.map(\.spec.name))
         var plan = planner.plan()
         plan.origin = "leader"

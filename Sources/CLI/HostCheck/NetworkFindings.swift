@@ -41,17 +41,27 @@ extension HostReadings {
         }
     }
 
+    /// The name of the process that holds the front door's ports.
+    public static let doorKeeper = "swarm-http"
+
+    /// The ports of the running front door, or else the standard ones.
+    private var doorPorts: [UInt16] {
+        let held = Set(sockets.filter { $0.kind == .tcp && $0.program == Self.doorKeeper }.map(\.port))
+        return held.isEmpty ? CheckLimits.doorPorts : held.sorted()
+    }
+
     /// Only notes: without the daemon it is unknown whether any service has a host name.
     var doorFindings: [Finding] {
         var found = proxyFindings
-        for port in CheckLimits.doorPorts {
+        for port in doorPorts {
             let programs = sockets.filter { $0.kind == .tcp && $0.port == port }.compactMap(\.program)
             guard let name = programs.first(where: { $0 != "haproxy" && !$0.hasPrefix("swarm") }) else { continue }
             found.append(
                 Finding(
                     .http, .note,
                     "port \(port)/tcp, needed for services with a host name (x-http), is in use by \(name)",
-                    "Stop that program before you give a service a host name."))
+                    "Stop that program before you give a service a host name, or choose other ports: swarmctl http set --ports 8080,8443"
+                ))
         }
         return found
     }
@@ -140,7 +150,7 @@ extension HostReadings {
             check(HostFirewall.Port(kind: kind, number: port.number), .warning, use: port.use, users: "other nodes")
         }
         // These are notes, because visitors may be meant to arrive at other nodes only.
-        for number in CheckLimits.doorPorts {
+        for number in doorPorts {
             let port = HostFirewall.Port(kind: .tcp, number: number, isPublic: true)
             check(port, .note, use: "services with a host name (x-http)", users: "visitors")
         }

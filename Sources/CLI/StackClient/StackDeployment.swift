@@ -160,6 +160,7 @@ package struct StackDeployment {
         objects.services = try await services
         try checkFolder()
         objects.services.removeAll { [scope] in scope.bystanders.contains($0.Spec.Name ?? "") }
+        objects.doorPorts = try await doorPorts()
         // These share a round trip with the policy. The keepers serve only a warning, so their request may fail.
         let isNew = objects.services(of: plan.name).isEmpty
         async let mounts = isNew ? [] : engine.slotVolumes()

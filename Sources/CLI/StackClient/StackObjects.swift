@@ -28,6 +28,7 @@ package struct StackObjects {
     package var networks: [Docker.Network] = []
     package var secrets: [Docker.Payload] = []
     package var configs: [Docker.Payload] = []
+    var doorPorts = FrontDoor.ports
     package var services: [Docker.Service] = []
     /// The plan's AppArmor profiles that would have no effect in the cluster as it is now.
     var idleProfiles: Set<String> = []

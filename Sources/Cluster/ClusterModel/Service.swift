@@ -173,6 +173,7 @@ extension ServiceSpec: StructMessage {
         try coder.list(8, "ports", &ports)
         coder.uses(.access, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isAccessLabel))
         coder.uses(.routeOption, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isOptionLabel))
+        coder.uses(.backendTLS, if: hasRoutes && labels.contains(where: HTTPRoute.asksForTLS))
         coder.uses(.jobTimeout, if: mode.isJob && labels[JobSchedule.Label.timeout.rawValue] != nil)
         coder.uses(.scheduleSyntax, if: CronExpression.hasNewerSyntax(labels[JobSchedule.Label.times.rawValue]))
     }

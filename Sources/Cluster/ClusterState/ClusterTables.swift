@@ -575,13 +575,18 @@ extension ClusterTables {
         }
     }
 
-    /// Why the service's routes or its ports 80 and 443 conflict with another service; nil if they do not.
+    public var doorPorts: [UInt16] { cluster?.frontDoor.hostPorts ?? FrontDoor.ports }
+
+    /// Why the service's routes, or its use of the ``doorPorts``, conflict with another service; nil if they do not.
     ///
     /// - Parameter id: nil for a new service.
     public func httpConflict(of spec: ServiceSpec, id: ServiceID?) -> String? {
-        let others = spec.task.httpPorts.isEmpty ? (spec.portOfFrontDoor == nil ? [] : routedServices) : services.sorted
+        let ports = doorPorts
+        let others = spec.hasRoutes ? services.sorted : spec.port(ofDoor: ports) == nil ? [] : routedServices
         let claims = spec.httpClaims
-        return others.lazy.filter { $0.id != id }.compactMap { spec.httpConflict(with: $0.spec, claims: claims) }.first
+        return others.lazy.filter { $0.id != id }.compactMap {
+            spec.httpConflict(with: $0.spec, doorPorts: ports, claims: claims)
+        }.first
     }
 
     private func refuseHTTPConflicts(of service: Service, _ former: Service?) throws(TransactionRefusal) {

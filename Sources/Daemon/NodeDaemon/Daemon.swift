@@ -113,6 +113,7 @@ public actor Daemon {
                     + tables.warningsOfMajority(updating: existing, to: spec)
             })
         api.imageChecks = imageChecker
+        api.tryDNSProvider = { try await $0.tryDNSProvider() }
         let saver = stateSaver
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in

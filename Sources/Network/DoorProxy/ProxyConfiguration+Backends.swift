@@ -61,7 +61,11 @@ extension ProxyConfiguration {
         }
         if settings.redirectedHosts.isEmpty { return }
         section("backend \(route.backend).redirect")
-        add("http-request redirect prefix %[\(scheme)]://\(settings.hosts[0]) code 308")
+        let redirect = "http-request redirect prefix %[\(scheme)]://\(settings.hosts[0])"
+        for port in plan.door.settings.hostPorts where !FrontDoor.ports.contains(port) {
+            add("\(redirect):\(port) code 308 if \(Self.names(port: port))")
+        }
+        add("\(redirect) code 308")
         addHeaders(settings.responseHeaders, by: "http-after-response")
     }
 
@@ -72,6 +76,8 @@ extension ProxyConfiguration {
         let reuse = route.settings.usesHTTP2 ? " max-reuse 0" : ""
         let hold = "server \(Self.holdServer) \(holdAddress(of: route))\(reuse) backup"
         section("backend \(name)")
+        // Only a reload changes the keywords of present servers, and this line causes one.
+        if route.settings.usesTLS { add("description https") }
         addEndingRules(of: route, isTwin: isTwin)
         addCompression(of: route)
         addCookie(of: route)

@@ -171,9 +171,10 @@ extension ProxyConfiguration {
         let strict = Set(ambiguity.strictHosts).union(plan.placeholderHosts)
         let hasTLS = plan.hasHTTP2Tasks ? "{ var(sess.scheme) -m str https }" : "{ ssl_fc }"
         let noChallenge = plan.door.settings.acme.thumbprint.isEmpty ? "" : " !{ path_beg \(Self.challengePrefix) }"
-        for (port, condition) in zip(FrontDoor.ports, ["!" + hasTLS, hasTLS]).reversed() {
+        let ports = plan.door.settings.hostPorts
+        for (port, condition) in zip(ports, ["!" + hasTLS, hasTLS]).reversed() {
             let lines = backends.flatMap { host, paths -> [String] in
-                let needsTLS = port == FrontDoor.ports[0] && plan.certificates[host] != nil
+                let needsTLS = port == ports[0] && plan.certificates[host] != nil
                 guard let backend = Self.onlyBackend(among: paths), !host.isWildcard, !strict.contains(host), !needsTLS
                 else { return [] }
                 return ["\(host) \(backend)", "\(host):\(port) \(backend)"]
@@ -236,6 +237,11 @@ extension ProxyConfiguration {
             """#)
     }
 
+    /// The condition that a client has asked for this port. The clients of a proxy in front name that proxy's port.
+    static func names(port: UInt16) -> String {
+        "{ req.fhdr(host) -m reg '\(port == FrontDoor.ports[0] ? "^[^:]*$|" : ""):\(port)$' }"
+    }
+
     private mutating func addCertificateRules() {
         func isAmong(_ name: String, _ hosts: some Sequence<HostName>) -> String {
             "{ var(txn.host) -m str -f \(file(name, hosts.sorted().map(\.description))) }"
@@ -254,7 +260,13 @@ extension ProxyConfiguration {
         let (isSecured, isWaiting) = (isAmong("secured.list", secured), isAmong("waiting.list", waiting))
         let notice = literal("This host is waiting for its certificate.\n")
         if !secured.isEmpty {
-            add("http-request redirect prefix https://%[req.fhdr(host),field(1,:)] code 308 if \(isPlain) \(isSecured)")
+            let (redirect, ports) = (
+                "http-request redirect prefix https://%[req.fhdr(host),field(1,:)]", plan.door.settings.hostPorts
+            )
+            if ports[1] != FrontDoor.ports[1] {
+                add("\(redirect):\(ports[1]) code 308 if \(isPlain) \(isSecured) \(Self.names(port: ports[0]))")
+            }
+            add("\(redirect) code 308 if \(isPlain) \(isSecured)")
         }
         if !waiting.isEmpty {
             add("http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)")

@@ -13,7 +13,7 @@ struct ProxyConfiguration: Sendable {
         case switched(String, isEnabled: Bool)
     }
 
-    /// The variables that name the listening sockets of ports 80 and 443.
+    /// The variables that name the listening sockets for HTTP and HTTPS.
     static let socketVariables = ["HTTP", "HTTPS"]
     /// The list of ``ProxyPlan/nodes``.
     static let nodesFile = "nodes.list"

@@ -263,7 +263,12 @@ package final class ProxyControl: Sendable {
         }
         // Write the file first: a proxy that restarts meanwhile reads it.
         try write(configuration.text(), to: ProxyKeeper.configurationFile)
-        if !isRunning { try load(name, haproxy) }
+        let ports = plan.door.settings.hostPorts
+        do { try process.makeWay(for: ports) } catch {
+            let held = process.ports.map { String($0) }.joined(separator: " and ")
+            plan.faults.append("the front door stays at ports \(held): \(error)")
+        }
+        if !isRunning || !process.isStarted { try load(name, haproxy, ports: ports) }
         try changeServers(to: plan)
         for old in try File.names(in: process.folder) where old.hasPrefix(ProxyControl.namePrefix) && old != name {
             try File.removeTree("\(process.folder)/\(old)")
@@ -275,9 +280,9 @@ package final class ProxyControl: Sendable {
     }
 
     /// Starts or reloads the proxy with the configuration file.
-    private func load(_ name: String, _ haproxy: String) throws {
+    private func load(_ name: String, _ haproxy: String, ports: [UInt16]) throws {
         if !process.isStarted {
-            try process.start(haproxy, namespace: try File.open(namespaceFile, O_RDONLY))
+            try process.start(haproxy, ports: ports, namespace: try File.open(namespaceFile, O_RDONLY))
         } else {
             // A reload would hide a hung worker from the watchdog, and it would keep its connections forever.
             process.waitWhileSilent()

@@ -4,7 +4,7 @@ import LinuxSystem
 import Primitives
 import ProcessKeeping
 
-/// The process that holds the host's ports 80 and 443 and keeps HAProxy running in the node's network namespace, also
+/// The process that holds the host's ports for HTTP and HTTPS, and keeps HAProxy running in the node's network namespace, also
 /// while `swarmd` is down. Connections wait in its sockets while the proxy restarts.
 package enum ProxyKeeper {
     package static let name = "swarm-http"
@@ -20,19 +20,10 @@ package enum ProxyKeeper {
     ///
     /// - Parameter place: records the keeper and moves it into its cgroup, before it starts the proxy.
     static func start(
-        _ haproxy: String, in folder: String, namespace: borrowing OwnedDescriptor, portOwner: (UInt16) -> String?,
-        place: (Int32) throws -> Void
+        _ haproxy: String, in folder: String, ports: [UInt16], namespace: borrowing OwnedDescriptor,
+        portOwner: (UInt16) -> String?, place: (Int32) throws -> Void
     ) throws -> Int32 {
-        var sockets: [SharedDescriptor] = []
-        for port in FrontDoor.ports {
-            sockets.append(try listen(port, portOwner) { try InternetSocket.listenTCP("0.0.0.0", port: port) })
-        }
-        if File.exists("/proc/net/if_inet6") {
-            let any = IPv6Address(high: 0, low: 0)
-            for port in FrontDoor.ports {
-                sockets.append(try listen(port, portOwner) { try IPv6Socket.listenTCP(any, port: port) })
-            }
-        }
+        let sockets = try listen(at: ports, portOwner: portOwner)
         let gate = try Pipe()
         let log = try File.open("\(folder)/\(logFile)", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, mode: 0o600)
         let pid = try ChildProcess.spawn(
@@ -47,6 +38,21 @@ package enum ProxyKeeper {
         return pid
     }
 
+    /// - Returns: the sockets for IPv4, and then those for IPv6.
+    static func listen(at ports: [UInt16], portOwner: (UInt16) -> String?) throws -> [SharedDescriptor] {
+        var sockets: [SharedDescriptor] = []
+        for port in ports {
+            sockets.append(try listen(port, portOwner) { try InternetSocket.listenTCP("0.0.0.0", port: port) })
+        }
+        if File.exists("/proc/net/if_inet6") {
+            let any = IPv6Address(high: 0, low: 0)
+            for port in ports {
+                sockets.append(try listen(port, portOwner) { try IPv6Socket.listenTCP(any, port: port) })
+            }
+        }
+        return sockets
+    }
+
     private static func listen(_ port: UInt16, _ portOwner: (UInt16) -> String?, _ open: () throws -> OwnedDescriptor)
         throws -> SharedDescriptor
     {
@@ -58,7 +64,7 @@ package enum ProxyKeeper {
             guard let owner = portOwner(port) else {
                 throw Failure(.unavailable, "cannot listen on port \(port)", cause: error)
             }
-            throw Failure(.unavailable, "port \(port) is in use by \(owner): stop it, or move it to another port")
+            throw Failure(.unavailable, "port \(port) is in use by \(owner): stop it, or \(FrontDoor.moveRemedy)")
         }
     }
 
@@ -82,7 +88,7 @@ package enum ProxyKeeper {
 
     /// The keeper's main function.
     ///
-    /// - Parameter words: the arguments that ``start(_:in:namespace:place:)`` has passed.
+    /// - Parameter words: the arguments that ``start(_:in:ports:namespace:portOwner:place:)`` has passed.
     package static func run(_ words: [String]) -> Int32 {
         guard words.count == 4, let count = Int32(words[3]) else { return 2 }
         let sockets = (namespace + 1)..<(namespace + 1 + count)

@@ -73,7 +73,9 @@ package struct ProxyPlan: Hashable, Sendable {
     var serversWithTwins: [String: [Server]] {
         var all = servers
         for route in routes {
-            let options = route.settings.usesHTTP2 ? ProxyConfiguration.unpooledOptions : ProxyPlan.twinOptions
+            let options =
+                route.settings.usesHTTP2
+                ? ProxyConfiguration.unpooledOptions : ProxyPlan.twinOptions + route.settings.protocolOptions
             for backend in [route.backend, route.canaryBackend] {
                 all[ProxyPlan.twin(of: backend)] = servers[backend]?.map {
                     Server(address: $0.address, port: $0.port, options: options)
@@ -184,7 +186,7 @@ package struct ProxyPlan: Hashable, Sendable {
                     certificates.updateValue(site.secrets[name], forKey: claim.host)
                 }
             }
-            let options = ProxyPlan.poolOptions + (settings.usesHTTP2 ? " " + ProxyConfiguration.http2Options : "")
+            let options = ProxyPlan.poolOptions + settings.protocolOptions
             let targets = endpoints.compactMap { endpoint in
                 settings.port(among: endpoint.httpPorts, besides: all).map {
                     Server(address: endpoint.address, port: $0, options: options)
@@ -199,6 +201,12 @@ package struct ProxyPlan: Hashable, Sendable {
 }
 
 extension HTTPRoute {
+    /// A server's keywords for the tasks' protocol. Tasks have self-signed certificates, and may choose one by the name.
+    fileprivate var protocolOptions: String {
+        if usesTLS { return " ssl verify none sni req.fhdr(host),field(1,:)" }
+        return usesHTTP2 ? " " + ProxyConfiguration.http2Options : ""
+    }
+
     var hasLogin: Bool { auth != nil || forwardAuth != nil }
 
     /// Whether this route has a login or a list of addresses that the other one lacks.

@@ -1,3 +1,4 @@
+import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
@@ -94,9 +95,31 @@ struct ProxyProcess: Sendable {
             .map { String(($0.split(separator: " : ", maxSplits: 1).last ?? $0).stripped) }
     }
 
-    func start(_ haproxy: String, namespace: borrowing OwnedDescriptor) throws {
+    private var portsFile: String { folder + "/ports" }
+
+    /// The host's ports of the last start. A keeper without the file has the standard ones.
+    var ports: [UInt16] {
+        (try? File.readText(portsFile))?.split(separator: " ").compactMap { UInt16($0) } ?? FrontDoor.ports
+    }
+
+    /// Stops a proxy that has other ports, so that it can start at these.
+    ///
+    /// - Throws: ``Failure`` if another program has one of them. The proxy then goes on.
+    func makeWay(for wanted: [UInt16]) throws {
+        let held = ports
+        guard held != wanted, isStarted else { return }
+        _ = try ProxyKeeper.listen(at: wanted.filter { !held.contains($0) }, portOwner: portOwner)
+        stop()
+        // Workers may end after their master, with a port that stays the same.
+        _ = wait { (try? ProxyKeeper.listen(at: wanted) { _ in nil }) != nil }
+    }
+
+    func start(_ haproxy: String, ports: [UInt16], namespace: borrowing OwnedDescriptor) throws {
         end(keeper)
-        _ = try ProxyKeeper.start(haproxy, in: folder, namespace: namespace, portOwner: portOwner) { pid in
+        let text = ports.map { String($0) }.joined(separator: " ")
+        try File.replace(portsFile, with: Array(text.utf8), isDurable: false)
+        _ = try ProxyKeeper.start(haproxy, in: folder, ports: ports, namespace: namespace, portOwner: portOwner) {
+            pid in
             if let cgroup { KeptProcess.place(pid, in: cgroup) }
             let keeper = try ProcessIdentity(ofProcess: pid)
             try File.replace(keeperFile, with: Array("\(keeper.pid) \(keeper.startTime)".utf8), isDurable: false)

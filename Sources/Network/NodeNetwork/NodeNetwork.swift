@@ -264,6 +264,7 @@ public actor NodeNetwork {
         state.departing = lingering.links
         state.needsTAPs = part?.view?.peers.isEmpty == false || TAPDevice.isAvailable
         state.egress = EgressFilter(state.endpoints, tasks: tasks, view: part?.view)
+        if state.egress.closesNodes { state.egress.doorPorts.formUnion(part?.door?.settings.hostPorts ?? []) }
         state.isolation = IngressIsolation()
         if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }
         // A network that has left the view is kept as long as a container has an address in it.

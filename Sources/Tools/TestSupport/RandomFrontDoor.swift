@@ -12,6 +12,9 @@ extension RandomObjects {
         (door.acme.skipsCheck, door.acme.accountKey) = (flag(), someBytes())
         door.hasAccessLog = flag()
         door.acme.hookAlias = flag() ? .auto : flag() ? .follow : .ignore
+        (door.acme.dnsProvider.name, door.acme.dnsProvider.zone) = (text(), text())
+        door.acme.dnsProvider.credentials = pairs()
+        door.hostPorts = flag() ? FrontDoor.ports : [number(), number()]
         return door
     }
 

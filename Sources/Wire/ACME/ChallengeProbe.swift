@@ -11,13 +11,17 @@ public enum ChallengeProbe {
     /// Cloudflare's status in its mode "Full (strict)".
     private static let invalidOriginCertificate: UInt = 526
 
+    /// - Parameter port: the front door's port for HTTP. The authority asks only at port 80.
     /// - Returns: what is wrong, for users; nil if the name leads here. It never quotes the answer, which may be anybody's.
-    public static func fault(of host: HostName, thumbprint: String) async -> String? {
+    public static func fault(of host: HostName, thumbprint: String, port: UInt16) async -> String? {
         let token = (0..<32).map { _ in UInt8.random(in: .min ... .max) }.base64URL
         var tls = TLSConfiguration.makeClientConfiguration()
         // The authority does not verify the target of a redirect either: it has no certificate yet.
         tls.certificateVerification = .none
-        let advice = "point its DNS records at the nodes and open port 80"
+        let advice =
+            port == FrontDoor.ports[0]
+            ? "point its DNS records at the nodes and open port 80"
+            : "let its port 80 pass /.well-known/acme-challenge/ on to port \(port) of a node, or set a --dns-provider"
         do {
             let (status, body) = try await HTTPClient.using(tls: tls, proxy: nil) { http in
                 try await limited(to: ACMELimits.check) {

@@ -39,6 +39,9 @@ enum ACMELimits {
     static let recordTTLSeconds: UInt64 = 60
     /// The difference between clocks that a TSIG signature allows.
     static let fudgeSeconds: UInt64 = 300
+    /// The TXT records of one name that are read from Cloudflare, and the size of such an answer.
+    static let providerRecords = 1000
+    static let providerAnswerBytes = 1 << 20
     static let hookSeconds = 120
     /// The time between SIGTERM and SIGKILL for a hook.
     static let hookKillSeconds = 5

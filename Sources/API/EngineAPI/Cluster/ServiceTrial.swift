@@ -210,7 +210,9 @@ extension PortRelease {
     /// Takes ports from all other services of a deployment that do not ask for the same ports themselves.
     fileprivate init(for spec: ServiceSpec, among services: [Docker.ServiceSpec], in tables: ClusterTables) {
         let others = services.filter { other in
-            if spec.httpConflict(with: ServiceSpec(routesOf: other)) != nil { return false }
+            if spec.httpConflict(with: ServiceSpec(routesOf: other), doorPorts: tables.doorPorts) != nil {
+                return false
+            }
             let asked = other.EndpointSpec?.Ports ?? []
             return !spec.ports.contains { port in
                 asked.contains {

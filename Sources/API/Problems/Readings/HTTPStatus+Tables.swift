@@ -24,6 +24,8 @@ extension Docker.HTTPStatus {
                         Host: claim.host.description, Path: claim.path, Service: service.spec.name, Tasks: ports.count,
                         Certificate: Docker.HTTPCertificate(claim, own: own, ordered: ordered, door, tables, now: now))
                     host.Port = route.port == HTTPRoute.exposedPort ? ports.min() : route.port
+                    let scheme = host.Certificate.isSecure ? 1 : 0
+                    if door.hostPorts[scheme] != FrontDoor.ports[scheme] { host.PublishedPort = door.hostPorts[scheme] }
                     if service.isAsleep { host.Asleep = true }
                     if tables.maintenance(ofStack: service.spec.stack) != nil { host.Maintenance = true }
                     if index >= route.hosts.count { host.RedirectsTo = route.hosts[0].description }
@@ -76,6 +78,7 @@ extension Docker.HTTPSettings {
         DNSKeyName = acme.dnsKey.split(separator: ":").dropFirst().first.map(String.init) ?? ""
         (TrustedProxies, ProxyProtocol) = (door.trustedProxies, door.expectsProxyProtocol)
         (AccessLog, DNSHookCNAME) = (door.hasAccessLog, acme.hookAlias.name)
+        (DNSProvider, DNSZone, Ports) = (acme.dnsProvider.name, acme.dnsProvider.zone, door.hostPorts)
         Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
     }
 }

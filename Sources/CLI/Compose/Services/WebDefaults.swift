@@ -36,8 +36,10 @@ struct WebDefaults {
             let hasClients = !routes.isEmpty || !services[index].spec.ports.isEmpty
             if hasClients, Self.mayRunTwice(services[index], written) { startFirst(&services[index].spec, written) }
             if !routes.isEmpty { hintAtOutage(of: services[index], written) }
-            if let route = routes.first(where: { !$0.usesHTTP2 }) { awaitAnswer(of: &services[index], at: route) }
             if routes.isEmpty { keepVisitors(of: &services[index]) }
+            if let route = routes.first(where: { !$0.usesHTTP2 && !$0.usesTLS }) {
+                awaitAnswer(of: &services[index], at: route)
+            }
             if Self.mayRunTwice(services[index], written) { spread(&services[index].spec, written) }
         }
     }

@@ -18,6 +18,7 @@ extension StackDeployment {
         (planner.runsJobs, planner.sendsAccounts) = (policy.runsJobs, policy.registry.isSentToNodes)
         (planner.rollsBack, planner.watchesAll, planner.failing) = (undoes, policy.onFailure != nil, scope.failing)
         planner.acceptsRepairs = policy.onFailure == nil
+        planner.doorPorts = objects.doorPorts
         planner.facts = Dictionary(formerFacts.map { ($0.name, $0) }) { first, _ in first }
         return planner
     }

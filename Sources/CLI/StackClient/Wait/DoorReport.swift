@@ -6,6 +6,9 @@ package import SwarmClient
 package struct DoorReport {
     package var status: Docker.HTTPStatus
 
+    var ports: [UInt16] { status.Settings.Ports ?? FrontDoor.ports }
+    private var portsText: String { "ports " + ports.map { String($0) }.joined(separator: " and ") }
+
     /// Keeps only the routes of these services.
     func only(_ services: Set<String>) -> DoorReport {
         var report = self
@@ -18,7 +21,7 @@ package struct DoorReport {
         var notices: [String] = []
         if !claims.isEmpty, status.Routes.isEmpty {
             notices.append(
-                "The front door takes ports 80 and 443 of every node, as long as any service has a host name.")
+                "The front door takes \(portsText) of every node, as long as any service has a host name.")
         }
         if status.Settings.ACMEDirectory == ACMESettings.defaultDirectory,
             claims.contains(where: FrontDoor().ordersCertificate),
@@ -63,7 +66,7 @@ package struct DoorReport {
             return "\(route.Host): \(fault)\(retry ?? "")"
         }
         let faulty = status.Nodes.filter { !$0.Serving || $0.Fault != nil }
-        let groups = Dictionary(grouping: faulty) { $0.Fault ?? "ports 80 and 443 are not served yet" }
+        let groups = Dictionary(grouping: faulty) { $0.Fault ?? "\(portsText) are not served yet" }
         for (fault, nodes) in groups.sorted(by: { $0.key < $1.key }) {
             let names = nodes.prefix(CommandLimits.doorNodeNames).map(\.Hostname).joined(separator: ", ")
             let more = nodes.count - CommandLimits.doorNodeNames
@@ -87,7 +90,10 @@ package struct DoorReport {
 }
 
 extension Docker.HTTPHost {
-    package var url: String { ([.acme, .secret].contains(Certificate.Kind) ? "https://" : "http://") + Host + Path }
+    package var url: String {
+        let port: String = PublishedPort.map { ":\($0)" } ?? ""
+        return (Certificate.isSecure ? "https://" : "http://") + Host + port + Path
+    }
 }
 
 extension Docker.HTTPCertificate {

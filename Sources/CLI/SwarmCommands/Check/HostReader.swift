@@ -234,7 +234,8 @@ extension HostReader {
         for process in ((try? File.names(in: "/proc")) ?? []) where Int32(process) != nil {
             for number in (try? File.names(in: "/proc/\(process)/fd")) ?? [] {
                 let target = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(process)/fd/\(number)")
-                guard let target, sockets.contains(target) else { continue }
+                // HAProxy shares the front door's sockets.
+                guard let target, sockets.contains(target), owners[target] != HostReadings.doorKeeper else { continue }
                 owners[target] = text("/proc/\(process)/comm").split(separator: "\n").first.map(String.init)
             }
         }

@@ -100,8 +100,10 @@ struct HTTPSet: EngineCommand {
 
             EXAMPLES
               swarmctl http set --acme-email ops@example.com
+              swarmctl http set --dns-provider cloudflare --dns-zone example.com --dns-token-file token.txt
               swarmctl http set --dns-server ns1.example.com --dns-key-file acme.key
               swarmctl http set --trusted-proxy 10.0.0.0/24 --proxy-protocol
+              swarmctl http set --ports 8080,8443
               swarmctl http set --page 503=maintenance.html
             """)
 
@@ -117,6 +119,13 @@ struct HTTPSet: EngineCommand {
     var acmeCacert: String?
     @Flag(inversion: .prefixedNo, help: "Order certificates without checking that their names lead to the cluster")
     var acmeSkipCheck: Bool?
+    @Option(
+        help: ArgumentHelp("The provider for DNS challenges: cloudflare, or one of Lexicon's", valueName: "name"))
+    var dnsProvider: String?
+    @Option(help: ArgumentHelp("One of your zones there, in which a test record checks the token", valueName: "domain"))
+    var dnsZone: String?
+    @Option(help: ArgumentHelp("Its token, or a line NAME=VALUE for each of Lexicon's options", valueName: "file"))
+    var dnsTokenFile: String?
     @Option(help: ArgumentHelp("The name server that takes updates for DNS challenges", valueName: "host[:port]"))
     var dnsServer: String?
     @Option(help: ArgumentHelp("Its TSIG key: ALGORITHM:NAME:BASE64, or the output of tsig-keygen", valueName: "file"))
@@ -137,11 +146,18 @@ struct HTTPSet: EngineCommand {
     var page: [String] = []
     @Flag(inversion: .prefixedNo, help: "Log each request on its entry node, with the client's address")
     var accessLog: Bool?
+    @Option(help: ArgumentHelp("The nodes' ports for HTTP and HTTPS (default: 80,443)", valueName: "http,https"))
+    var ports: String?
 
     func run(_ engine: EngineClient) async throws {
         let request = try request(contents: Surroundings.current.contents)
         if dnsHookCname != nil, try await engine.doorReport().status.Settings.DNSHookCNAME == nil {
             throw CommandFailure("this manager would ignore --dns-hook-cname: upgrade it first")
+        }
+        if [ports, dnsProvider, dnsZone, dnsTokenFile].contains(where: { $0 != nil }),
+            try await engine.doorReport().status.Settings.Ports == nil
+        {
+            throw CommandFailure("this manager would ignore --ports and --dns-provider: upgrade it first")
         }
         try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath, [], request) }
         Console.line("Changed the front door's settings")
@@ -162,6 +178,19 @@ struct HTTPSet: EngineCommand {
         (request.DNSServer, request.DNSHook, request.ProxyProtocol) = (dnsServer, dnsHook, proxyProtocol)
         (request.AccessLog, request.DNSHookCNAME) = (accessLog, dnsHookCname)
         request.DNSKey = try dnsKeyFile.map(read).map(HTTPSet.key)
+        (request.DNSProvider, request.DNSZone) = (dnsProvider, dnsZone)
+        if let dnsTokenFile {
+            let text: String
+            do { text = try read(dnsTokenFile) } catch {
+                // The error would quote a token that stands in place of the path.
+                throw CommandFailure("--dns-token-file needs the path of a readable file that holds the token")
+            }
+            request.DNSCredentials = try HTTPSet.credentials(text)
+        }
+        request.Ports = try ports?.split(separator: ",").map { text in
+            guard let port = UInt16(text) else { throw CommandFailure("--ports: write two ports, such as 8080,8443") }
+            return port
+        }
         if !trustedProxy.isEmpty {
             request.TrustedProxies = [["none"], [""]].contains(trustedProxy) ? [] : trustedProxy
         }
@@ -176,6 +205,24 @@ struct HTTPSet: EngineCommand {
             throw CommandFailure("nothing to change: see `swarmctl http set --help`")
         }
         return request
+    }
+
+    /// Reads a token, or lines of `NAME=VALUE`. A token in Base64 has `=` only at its end.
+    static func credentials(_ text: String) throws -> [String: String] {
+        let lines = text.split(whereSeparator: \.isNewline).map { $0.stripped }.filter { !$0.isEmpty }
+        var credentials: [String: String] = [:]
+        for line in lines {
+            let name = line.prefix { $0 != "=" }
+            let value = line.dropFirst(name.count + 1).stripped
+            if value.contains(where: { $0 != "=" }) {
+                credentials[name.stripped.lowercased().replacing("-", with: "_")] = String(value)
+            } else if lines.count == 1 {
+                credentials[DNSProvider.tokenName] = String(line)
+            } else {
+                throw CommandFailure("--dns-token-file: write only the token, or NAME=VALUE in each line")
+            }
+        }
+        return credentials
     }
 
     /// Converts `key "NAME" { algorithm ALGORITHM; secret "BASE64"; };`, and leaves other text to the daemon's check.

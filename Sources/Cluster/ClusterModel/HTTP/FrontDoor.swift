@@ -2,8 +2,10 @@ public import Primitives
 
 /// The cluster's settings for its HTTP proxy. The proxy runs while any service has an ``HTTPRoute``.
 public struct FrontDoor: Hashable, Sendable {
-    /// The ports of every node that it takes: HTTP and HTTPS.
+    /// The standard ports of HTTP and HTTPS. Relays use them inside the ingress network, whatever ``hostPorts`` are.
     public static let ports: [UInt16] = [80, 443]
+    /// The remedy for a port that another program needs.
+    public static let moveRemedy = "move the front door with `swarmctl http set --ports HTTP,HTTPS`"
     /// The node label that makes a node an entry node (`true`), or keeps a manager from being one (`false`).
     public static let entryLabel = "swarm.http.entry"
     /// The statuses for which a page can be set.
@@ -18,8 +20,16 @@ public struct FrontDoor: Hashable, Sendable {
     public var acme = ACMESettings()
     /// Whether entry nodes write a line for each request.
     public var hasAccessLog = false
+    /// Empty for the standard ports.
+    private var otherPorts: [UInt16] = []
 
     public init() {}
+
+    /// The two ports of every node that it takes: HTTP and HTTPS.
+    public var hostPorts: [UInt16] {
+        get { otherPorts.count == Self.ports.count ? otherPorts : Self.ports }
+        set { otherPorts = newValue == Self.ports ? [] : newValue }
+    }
 
     /// Whether the host is served by HTTPS with a certificate from the ACME authority.
     public func ordersCertificate(for claim: HTTPClaim) -> Bool {
@@ -37,5 +47,7 @@ extension FrontDoor: StructMessage {
         try coder.map(3, "pages", &pages)
         try coder.field(4, "acme", &acme)
         try coder.field(5, "has_access_log", &hasAccessLog)
+        try coder.list(6, "other_ports", &otherPorts)
+        coder.uses(.doorPort, if: !otherPorts.isEmpty)
     }
 }

@@ -35,7 +35,7 @@ extension HTTPOrder: ChoiceMessage {
     }
 }
 
-/// Tells a node to serve ports 80 and 443.
+/// Tells a node to serve the front door's ports.
 public struct DoorOrder: Hashable, Sendable {
     /// Without the ACME secrets.
     public var settings: FrontDoor
@@ -126,7 +126,7 @@ extension CertificateOrder: StructMessage {
 
 /// How the front door fares on a node.
 public struct DoorStatus: Hashable, Sendable {
-    /// Whether the node answers at ports 80 and 443.
+    /// Whether the node answers at the front door's ports.
     public var isServing: Bool
     /// The problem, for users; empty without one. A serving node may still lack a certificate or its latest change.
     public var fault: String

@@ -63,6 +63,8 @@ public struct HTTPRoute: Hashable, Sendable {
     public var port = HTTPRoute.exposedPort
     /// Whether tasks speak HTTP/2 without TLS, as gRPC servers do.
     public var usesHTTP2 = false
+    /// Whether tasks speak HTTP/1.1 over TLS. The proxy does not check their certificates.
+    public var usesTLS = false
     public var certificate = Certificate.automatic
     /// Hosts that redirect to the first of ``hosts``.
     public var redirectedHosts: [HostName] = []
@@ -94,6 +96,11 @@ public struct HTTPRoute: Hashable, Sendable {
 
     /// Whether the label needs ``StoredFeature/routeOption``. Older nodes would ignore it.
     public static func isOptionLabel(_ name: String) -> Bool { name.hasPrefix(optionLabel + ".") }
+
+    /// Whether the label needs ``StoredFeature/backendTLS``. Older nodes would serve no route of its service.
+    public static func asksForTLS(_ label: (key: String, value: String)) -> Bool {
+        label.value == "https" && isLabel(label.key) && label.key.hasSuffix("." + Key.protocol.rawValue)
+    }
 
     /// - Parameter key: nil for the hosts.
     public static func label(_ key: Key?, ofRoute number: Int = 1) -> String {
@@ -154,8 +161,8 @@ extension HTTPRoute {
             guard let number = UInt16(text), number > 0 else { throw refusal("a port") }
             port = number
         case .protocol:
-            guard ["http", "h2c", "grpc"].contains(text) else { throw refusal("http, h2c or grpc") }
-            usesHTTP2 = text != "http"
+            guard ["http", "https", "h2c", "grpc"].contains(text) else { throw refusal("http, https, h2c or grpc") }
+            (usesHTTP2, usesTLS) = (!text.hasPrefix("http"), text == "https")
         case .certificate:
             if text.isEmpty { throw refusal("auto, none or the name of a secret") }
             certificate = text == "auto" ? .automatic : text == "none" ? .none : .secret(text)
@@ -327,22 +334,25 @@ extension ServiceSpec {
     public var needsIngress: Bool { hasRoutes || ports.contains { $0.mode == .ingress } }
 
     /// A published port that the front door needs too; nil if there is none.
-    public var portOfFrontDoor: UInt16? {
-        ports.first { $0.protocol == .tcp && FrontDoor.ports.contains($0.publishedPort) }?.publishedPort
+    public func port(ofDoor doorPorts: [UInt16]) -> UInt16? {
+        ports.first { $0.protocol == .tcp && doorPorts.contains($0.publishedPort) }?.publishedPort
     }
 
     /// Why the two services cannot both be in a cluster; nil if they can.
     ///
-    /// - Parameter claims: this service's ``httpClaims``, if the caller has them.
-    public func httpConflict(with other: ServiceSpec, claims: [HTTPClaim]? = nil) -> String? {
-        if let port = portOfFrontDoor, other.hasRoutes {
+    /// - Parameters:
+    ///   - doorPorts: the cluster's ``FrontDoor/hostPorts``.
+    ///   - claims: this service's ``httpClaims``, if the caller has them.
+    public func httpConflict(with other: ServiceSpec, doorPorts: [UInt16], claims: [HTTPClaim]? = nil) -> String? {
+        if let port = port(ofDoor: doorPorts), other.hasRoutes {
             return "port '\(port)' is already in use by the front door, which service '\(other.name)' needs: "
                 + "give this service a host name with x-http, or publish another port"
         }
         guard hasRoutes else { return nil }
-        if let port = other.portOfFrontDoor {
+        if let port = other.port(ofDoor: doorPorts) {
             return
-                "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first"
+                "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first, "
+                + "or \(FrontDoor.moveRemedy)"
         }
         let taken = other.httpClaims
         if taken.isEmpty { return nil }

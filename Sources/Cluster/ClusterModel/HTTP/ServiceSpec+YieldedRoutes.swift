@@ -4,11 +4,11 @@ extension ServiceSpec {
         task.httpPorts = Set(((try? HTTPRoute.all(in: labels)) ?? []).map(\.port)).sorted()
     }
 
-    /// Gives up as little as `other` needs of the front door: ports 80 and 443, or hosts and paths. For a host that both
+    /// Gives up as little as `other` needs of the front door: its ports, or hosts and paths. For a host that both
     /// keep serving, it takes the other's certificate.
-    public mutating func yieldRoutes(to other: ServiceSpec) {
+    public mutating func yieldRoutes(to other: ServiceSpec, doorPorts: [UInt16]) {
         if other.hasRoutes {
-            ports.removeAll { $0.protocol == .tcp && FrontDoor.ports.contains($0.publishedPort) }
+            ports.removeAll { $0.protocol == .tcp && doorPorts.contains($0.publishedPort) }
         }
         let (routes, taken) = (httpRoutes, other.httpClaims)
         for route in routes {
@@ -20,7 +20,7 @@ extension ServiceSpec {
                 hosts.isEmpty ? nil : hosts.map(\.description).joined(separator: ",")
             }
             let (hosts, redirected) = (kept(route.hosts, route.path), kept(route.redirectedHosts, ""))
-            if hosts.isEmpty || other.portOfFrontDoor != nil {
+            if hosts.isEmpty || other.port(ofDoor: doorPorts) != nil {
                 for key in [nil] + HTTPRoute.Key.allCases { labels[label(key)] = nil }
                 continue
             }

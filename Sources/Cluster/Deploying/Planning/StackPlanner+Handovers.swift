@@ -12,9 +12,9 @@ extension StackPlanner {
             let moved = spec.ports.filter { port in
                 existing.ports.contains(where: port.conflicts) && !other.ports.contains(where: port.conflicts)
             }
-            let yieldsRoutes = spec.httpConflict(with: existing.spec) != nil
+            let yieldsRoutes = spec.httpConflict(with: existing.spec, doorPorts: doorPorts) != nil
             if moved.isEmpty, !yieldsRoutes { continue }
-            if yieldsRoutes, let port = existing.spec.portOfFrontDoor {
+            if yieldsRoutes, let port = existing.spec.port(ofDoor: doorPorts) {
                 moves.append("Published port \(port) moves from service \(other.name) to the front door")
             }
             names.append(other.name)
@@ -43,7 +43,8 @@ extension StackPlanner {
     func isInTheWay(_ name: String) -> Bool {
         guard let service = present[name] else { return false }
         return wanted.lazy.map(\.spec).contains { spec in
-            spec.name.lowercased() == name.lowercased() || spec.httpConflict(with: service.spec) != nil
+            spec.name.lowercased() == name.lowercased()
+                || spec.httpConflict(with: service.spec, doorPorts: doorPorts) != nil
                 || spec.ports.contains { service.ports.contains(where: $0.conflicts) }
         }
     }

@@ -17,6 +17,8 @@ public struct StackPlanner {
     public var failing: Set<String> = []
     /// The stack's services before the first change, by name.
     public var facts: [String: ServiceFacts] = [:]
+    /// The cluster's ``FrontDoor/hostPorts``.
+    public var doorPorts = FrontDoor.ports
 
     let stack: String
     private(set) var wanted: [WantedService]

@@ -200,7 +200,7 @@ struct GuardedUndo {
         if staying.task.networkOwner == name { return true }
         guard let spec = target(name) else { return false }
         let isRenamed = tables.service(named: name) == nil && target(staying.name) == nil
-        return spec.httpConflict(with: staying) != nil
+        return spec.httpConflict(with: staying, doorPorts: tables.doorPorts) != nil
             || spec.ports.contains { port in staying.ports.contains { $0.conflicts(with: port) } }
             || isRenamed && !spec.task.stores(sharedWith: staying.task).isEmpty
     }

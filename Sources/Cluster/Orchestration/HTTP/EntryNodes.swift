@@ -50,6 +50,6 @@ extension ClusterTables {
 }
 
 extension Node {
-    /// Whether it answers at ports 80 and 443, as far as the managers know.
+    /// Whether it answers at the front door's ports, as far as the managers know.
     public var servesHTTP: Bool { status.state != .down && description?.frontDoor.isServing == true }
 }

@@ -19,7 +19,7 @@ public struct PortRelease: Sendable {
             var reduced = giver.spec
             reduced.ports = zip(giver.spec.ports, giver.claimedPorts)
                 .filter { _, port in !spec.ports.contains { $0.conflicts(with: port) } }.map(\.0)
-            reduced.yieldRoutes(to: spec)
+            reduced.yieldRoutes(to: spec, doorPorts: tables.doorPorts)
             guard reduced != giver.spec,
                 let updated = try ServiceUpdates.accepted(reduced, for: giver, in: tables, now: now)
             else { continue }
@@ -37,7 +37,7 @@ public struct PortRelease: Sendable {
         var changes = released.map { Change.update(.service($0), bySpec: true) }
         // Services that share a host change its certificate together, so the service's old routes must go too.
         if var own = tables.service(named: spec.name),
-            released.contains(where: { $0.spec.httpConflict(with: own.spec) != nil })
+            released.contains(where: { $0.spec.httpConflict(with: own.spec, doorPorts: tables.doorPorts) != nil })
         {
             own.spec.labels = spec.labels
             changes.append(.update(.service(own), bySpec: true))

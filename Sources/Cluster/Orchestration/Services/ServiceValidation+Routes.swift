@@ -19,11 +19,14 @@ extension ServiceValidation {
         {
             throw refusal
         }
+        if routes.contains(where: \.usesTLS), let refusal = StoredFeature.refusal(of: [.backendTLS], in: tables) {
+            throw refusal
+        }
         if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
         guard spec.task.hasInterfaces else {
             throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")
         }
-        if let port = spec.portOfFrontDoor {
+        if let port = spec.port(ofDoor: tables.doorPorts) {
             throw refuse("the front door takes port \(port) for this service's host name: do not publish it as well")
         }
         guard tables.ingressNetwork != nil else {

@@ -1,6 +1,6 @@
 import ACME
 import AsyncHTTPClient
-import ClusterModel
+public import ClusterModel
 import FoundationEssentials
 import ImageStore
 import LinuxSystem
@@ -71,8 +71,12 @@ final class CertificateAttempt {
 
     /// The daemon's proxy for the authority.
     static func proxy(for settings: ACMESettings) throws -> HTTPClient.Configuration.Proxy? {
+        try proxy(at: settings.directoryURL)
+    }
+
+    fileprivate static func proxy(at url: String) throws -> HTTPClient.Configuration.Proxy? {
         let proxies = try ProxySettings { ProcessInfo.processInfo.environment[$0] }
-        guard let proxy = proxies.server(for: settings.directoryURL) else { return nil }
+        guard let proxy = proxies.server(for: url) else { return nil }
         return .server(
             host: proxy.host, port: proxy.port,
             authorization: proxy.account.map { .basic(username: $0.username, password: $0.password) })
@@ -152,7 +156,7 @@ final class CertificateAttempt {
     }
 
     private var dnsRecord: ChallengeRecord {
-        published ?? ChallengeRecord(name: host.challengeName, value: record.dnsValue, settings: settings)
+        get throws { try published ?? settings.record(host.challengeName, value: record.dnsValue) }
     }
 
     /// - Returns: a name server that did not get it in time.
@@ -162,7 +166,7 @@ final class CertificateAttempt {
             record.dnsValue = value
             try await save()
         }
-        var challenge = dnsRecord
+        var challenge = try dnsRecord
         let lagging = try await challenge.publish(isRetry: record.attempts > 1)
         published = challenge
         return lagging
@@ -177,5 +181,18 @@ final class CertificateAttempt {
             log.warning("certificate for \(host): a TXT record may be left at \(host.challengeName): \(error)")
         }
         (record.dnsValue, published) = ("", nil)
+    }
+}
+
+extension ACMESettings {
+    fileprivate func record(_ name: String, value: String) throws -> ChallengeRecord {
+        let proxy = try CertificateAttempt.proxy(at: dnsProvider.cloudflareURL)
+        return ChallengeRecord(name: name, value: value, settings: self, proxy: proxy)
+    }
+
+    /// Sets and removes a record in the DNS provider's zone.
+    public func tryDNSProvider() async throws {
+        let value = "swarm-test-\(UInt64.random(in: .min ... .max))"
+        try await record(try HostName(dnsProvider.zone).challengeName, value: value).tryProvider()
     }
 }

@@ -181,8 +181,9 @@ actor CertificateKeeper {
         do {
             let (record, start) = (store.record(of: host), Clock.wallTime)
             var usesDNS = host.isWildcard || record.fallsBackToDNS(with: settings)
+            let port = store.replica.look { $0.doorPorts[0] }
             if !usesDNS, !settings.skipsCheck, !record.isFinalizing(with: settings),
-                let fault = await ChallengeProbe.fault(of: host, thumbprint: settings.thumbprint)
+                let fault = await ChallengeProbe.fault(of: host, thumbprint: settings.thumbprint, port: port)
             {
                 checks[host, default: HostChecks()].fail(at: Clock.wallTime)
                 usesDNS = settings.updatesDNS && checks[host]?.failures ?? 0 >= CertificateLimits.checksBeforeDNS

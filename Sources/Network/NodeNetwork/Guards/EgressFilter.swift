@@ -31,6 +31,8 @@ struct EgressFilter: Hashable, Sendable {
     var sources: [String: Source] = [:]
     /// The nodes' addresses, at which `public` opens only the front door.
     var nodes: [AddressBlock] = []
+    /// The standard ports stay open after the front door has moved, because another proxy leads from there to it.
+    var doorPorts = Set(FrontDoor.ports)
     /// The host's IPv6 LANs, whose addresses look public.
     var lans: [AddressBlock] = []
 
@@ -117,7 +119,7 @@ struct EgressFilter: Hashable, Sendable {
             texts.append("ip daddr \(Self.privateIPv4) \(RefusedTraffic.verdict)")
             texts.append("ip6 daddr != \(Self.publicIPv6) \(RefusedTraffic.verdict)")
             // Applications call each other by their public host names, as for a login.
-            texts += to(nodes, "tcp dport \(Rulesets.set(FrontDoor.ports.map { "\($0)" })) accept")
+            texts += to(nodes, "tcp dport \(Rulesets.set(doorPorts.sorted().map { "\($0)" })) accept")
             texts += to(nodes + lans, RefusedTraffic.verdict)
         case .allButMetadata, .everything: break
         }

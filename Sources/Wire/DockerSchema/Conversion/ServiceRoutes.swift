@@ -2,7 +2,7 @@ public import ClusterModel
 import Primitives
 
 extension ServiceSpec {
-    /// Only the parts of a spec that ``httpConflict(with:)`` reads.
+    /// Only the parts of a spec that ``httpConflict(with:doorPorts:claims:)`` reads.
     public init(routesOf docker: Docker.ServiceSpec) {
         self.init(
             name: docker.Name ?? "", labels: docker.Labels ?? [:], task: TaskSpec(container: ContainerSpec(image: "")))

@@ -20,6 +20,8 @@ extension Docker {
         public var Service: String
         /// The container's port; nil while no task has told which port its image exposes.
         public var Port: UInt16?
+        /// The nodes' port for the host's scheme; nil if that is the standard one.
+        public var PublishedPort: UInt16?
         /// Set for a host that only redirects.
         public var RedirectsTo: String?
         /// The tasks that take requests.
@@ -84,6 +86,8 @@ extension Docker {
         public var RetryAt: String?
 
         public init(Kind: Source) { self.Kind = Kind }
+
+        public var isSecure: Bool { Kind == .acme || Kind == .secret }
     }
 
     public struct HTTPNode: Codable, Hashable, Sendable {
@@ -120,6 +124,14 @@ extension Docker {
         public var DNSHook: String?
         /// `auto`, `follow` or `ignore`.
         public var DNSHookCNAME: String?
+        /// `cloudflare`, or one of Lexicon's providers.
+        public var DNSProvider: String?
+        /// A zone of the provider, in which new settings are tried.
+        public var DNSZone: String?
+        /// By Lexicon's names, such as `auth_token`. Only in requests.
+        public var DNSCredentials: [String: String]?
+        /// The nodes' ports for HTTP and HTTPS.
+        public var Ports: [UInt16]?
         public var TrustedProxies: [String]?
         public var ProxyProtocol: Bool?
         public var AccessLog: Bool?

@@ -5,6 +5,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import EngineAPI
+
 @Suite struct FrontDoorRouteTests {
     private let certificate = """
         -----BEGIN CERTIFICATE-----
@@ -69,6 +71,49 @@ import Testing
             #expect(status.Settings.DNSKey == nil && status.Settings.DNSKeyName == "acme")
             #expect(status.Settings.DNSHookCNAME == "ignore")
         }
+    }
+
+    @Test func otherPortsAreTakenInsteadOfTheStandardOnes() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func move(_ ports: String) async throws -> Int {
+                Int(try await client.send("POST", "/swarm/http", raw: Array(#"{"Ports":[\#(ports)]}"#.utf8)).status)
+            }
+            func create(_ service: Docker.ServiceSpec) async throws -> Bool {
+                try await client.send("POST", "/services/create", service).status == 201
+            }
+            for ports in ["8080", "8080,8080", "0,443", "30080,443"] { #expect(try await move(ports) == 400) }
+            #expect(try await create(spec("proxy", [:], port: 80)))
+            #expect(try await !create(spec("web", ["swarm.http": "a.test"])))
+            #expect(try await move("8080,443") == 200)
+            #expect(try await create(spec("web", ["swarm.http": "a.test,a.example.com"])))
+            #expect(try await !create(spec("other", [:], port: 8080)))
+            #expect(try await move("") == 409)
+            let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+            #expect(status.Settings.Ports == [8080, 443] && status.Routes.map(\.PublishedPort) == [nil, 8080])
+        }
+    }
+
+    @Test func oneProviderNeverGetsTheTokenOfAnother() throws {
+        var (door, request) = (FrontDoor(), Docker.HTTPSettings())
+        (request.DNSProvider, request.DNSZone) = ("cloudflare", "Example.com")
+        request.DNSCredentials = ["auth_token": "secret"]
+        try door.merge(request)
+        #expect(door.acme.updatesDNS && door.acme.dnsProvider.zone == "example.com")
+        func merged(_ change: (inout Docker.HTTPSettings) -> Void) -> FrontDoor? {
+            var (next, request) = (door, Docker.HTTPSettings())
+            change(&request)
+            return (try? next.merge(request)) == nil ? nil : next
+        }
+        let refused = [
+            merged { $0.DNSProvider = "hetzner" }, merged { $0.DNSHook = "/hook" }, merged { $0.DNSZone = "" },
+            merged { $0.DNSCredentials = ["auth_token": "a\r\nb"] },
+            merged { $0.DNSCredentials = ["auth_token": "secret", "api_url": "http://api.test"] },
+        ]
+        #expect(refused.allSatisfy { $0 == nil })
+        let (renewed, removed) = (merged { $0.DNSCredentials = ["auth_token": "new"] }, merged { $0.DNSProvider = "" })
+        #expect(try #require(renewed).acme.digest != door.acme.digest)
+        #expect(removed == FrontDoor())
     }
 
     @Test func anOwnCertificateIsCheckedAndKept() async throws {

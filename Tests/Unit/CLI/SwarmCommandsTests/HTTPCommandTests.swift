@@ -29,6 +29,12 @@ import Testing
                 && request.ProxyProtocol == nil)
     }
 
+    @Test func aTokenFileHasATokenOrOptions() throws {
+        #expect(try HTTPSet.credentials("c2Vj==\r\n") == ["auth_token": "c2Vj=="])
+        #expect(try HTTPSet.credentials("Auth-Key = a=b\n\nauth_user=c\n") == ["auth_key": "a=b", "auth_user": "c"])
+        #expect(throws: (any Error).self) { try HTTPSet.credentials("one\ntwo") }
+    }
+
     @Test func theReportWaitsOnlyForWhatCanStillCome() {
         var status = Docker.HTTPStatus()
         status.Settings.ACMEDirectory = ACMESettings.defaultDirectory
@@ -54,16 +60,18 @@ import Testing
     @Test func aTakenHostIsRefusedBeforehand() {
         let (web, other) = (spec("web", ["swarm.http": "a.test"]), spec("other", ["swarm.http": "a.test"]))
         #expect(
-            StackDeployment.conflict(among: [web], [other])
+            StackDeployment.conflict(among: [web], [other], doorPorts: FrontDoor.ports)
                 == "service web: a.test is already served by service 'other'")
-        #expect(StackDeployment.conflict(among: [web], []) == nil)
+        #expect(StackDeployment.conflict(among: [web], [], doorPorts: FrontDoor.ports) == nil)
     }
 
     @Test func servicesThatShareAHostChangeItsCertificateTogether() {
         var api = spec("api", ["swarm.http": "a.test", "swarm.http.path": "/api", "swarm.http.certificate": "old"])
         let web = spec("web", ["swarm.http": "a.test", "swarm.http.certificate": "new"])
-        api.yieldRoutes(to: web)
-        #expect(api.httpClaims.map(\.description) == ["a.test/api"] && web.httpConflict(with: api) == nil)
+        api.yieldRoutes(to: web, doorPorts: FrontDoor.ports)
+        #expect(
+            api.httpClaims.map(\.description) == ["a.test/api"]
+                && web.httpConflict(with: api, doorPorts: FrontDoor.ports) == nil)
     }
 
     @Test(arguments: [("true", true), ("false", false), ("", false)])

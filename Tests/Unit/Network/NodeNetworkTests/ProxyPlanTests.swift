@@ -48,6 +48,14 @@ import Testing
         #expect(paths.contains("www.b.test/ any.1") == stacks.inherits, "\(paths)")
     }
 
+    @Test func tasksThatSpeakHTTPSNeedAReloadAndTLSInBothBackends() throws {
+        let (plain, secure) = (try ProxyPlan.sample(), try ProxyPlan.sample(["swarm.http.protocol": "https"]))
+        let servers = secure.serversWithTwins.values.flatMap { $0 }
+        #expect(servers.count == 4 && servers.allSatisfy { $0.options.contains(" ssl ") })
+        let texts = [plain, secure].map { ProxyConfiguration($0, name: "").text(withServers: false) }
+        #expect(texts[0] != texts[1])
+    }
+
     @Test func otherTasksNeedNoReload() throws {
         let (before, after) = (
             ProxyConfiguration(try .sample(), name: ""), ProxyConfiguration(try .sample(tasks: [1]), name: "")

@@ -32,7 +32,10 @@ enum FrontDoorRoute: SubjectRoute {
             }
             status.Routes = status.Routes.filter { api.mayView(service: $0.Service, in: tables) }
             status.outline(for: api.caller.rights, in: tables)
-            if !api.caller.isAdministrator { (status.Settings.DNSHook, status.Settings.ACMEEmail) = (nil, nil) }
+            if !api.caller.isAdministrator {
+                (status.Settings.DNSHook, status.Settings.ACMEEmail) = (nil, nil)
+                (status.Settings.DNSProvider, status.Settings.DNSZone) = (nil, nil)
+            }
             return try Reply.json(status)
         }
         if self == .renew {
@@ -43,12 +46,41 @@ enum FrontDoorRoute: SubjectRoute {
             return Reply.empty()
         }
         let request = try await exchange.body(Docker.HTTPSettings.self).value
+        if request.DNSProvider != nil || request.DNSZone != nil || request.DNSCredentials != nil {
+            try await Self.tryProvider(after: request, by: api)
+        }
         try await api.write { tables in
-            guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
-            if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
-            try stored.frontDoor.merge(request)
+            let stored = try Self.cluster(after: request, in: tables)
             return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: true)]
         }
         return Reply.empty()
+    }
+
+    private static func tryProvider(after request: Docker.HTTPSettings, by api: EngineAPI) async throws {
+        let tables = try await api.managerTables()
+        let settings = try cluster(after: request, in: tables).frontDoor.acme
+        guard settings.dnsProvider.isSet else { return }
+        try tables.refuseInDrill("sets no DNS records")
+        do { try await api.tryDNSProvider(settings) } catch let failure as Failure {
+            throw Failure(.invalidArgument, "nothing was changed, because a test record has failed: \(failure.message)")
+        }
+    }
+
+    private static func cluster(after request: Docker.HTTPSettings, in tables: ClusterTables) throws -> Cluster {
+        guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
+        if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
+        try stored.frontDoor.merge(request)
+        let ports = stored.frontDoor.hostPorts
+        var features: [StoredFeature] = stored.frontDoor.acme.dnsProvider.isSet ? [.dnsProvider] : []
+        if ports != FrontDoor.ports { features.append(.doorPort) }
+        if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
+        guard ports != tables.doorPorts, !tables.routedServices.isEmpty else { return stored }
+        for service in tables.services.sorted {
+            guard let port = service.spec.port(ofDoor: ports) else { continue }
+            throw Failure(
+                .alreadyExists,
+                "service '\(service.spec.name)' publishes port \(port): remove that port, or choose another")
+        }
+        return stored
     }
 }

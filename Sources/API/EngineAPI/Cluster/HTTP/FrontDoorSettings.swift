@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import NIOSSL
+import Orchestration
 import Primitives
 
 private func refusal(_ field: String, _ text: String) -> Failure { Failure(.invalidArgument, "\(field): \(text)") }
@@ -36,8 +37,23 @@ extension FrontDoor {
             pages[status] = page.isEmpty ? nil : page
         }
         hasAccessLog = request.AccessLog ?? hasAccessLog
+        if let ports = request.Ports { hostPorts = try Self.checked(ports: ports) }
         try acme.mergeAuthority(request)
+        try acme.mergeProvider(request)
         try acme.mergeDNS(request)
+    }
+
+    private static func checked(ports: [UInt16]) throws(Failure) -> [UInt16] {
+        if ports.isEmpty { return Self.ports }
+        guard ports.count == 2, ports[0] != ports[1], !ports.contains(0) else {
+            throw refusal("Ports", "two different ports are needed, for HTTP and HTTPS, such as 8080 and 8443")
+        }
+        let dynamic = OrchestrationLimits.dynamicPorts
+        if ports.contains(where: { dynamic.contains($0) }) {
+            throw refusal(
+                "Ports", "\(dynamic.lowerBound) to \(dynamic.upperBound) are assigned to services: choose others")
+        }
+        return ports
     }
 
     /// - Returns: the parsed value as text, so that nothing else reaches the proxy's configuration.
@@ -99,6 +115,39 @@ extension ACMESettings {
         skipsCheck = request.ACMESkipCheck ?? skipsCheck
     }
 
+    /// No error here quotes a setting, because a user may have put the token in its place.
+    fileprivate mutating func mergeProvider(_ request: Docker.HTTPSettings) throws(Failure) {
+        // One provider never gets the credentials of another.
+        if let name = request.DNSProvider, name != dnsProvider.name {
+            (dnsProvider.name, dnsProvider.credentials) = (name, [:])
+            if name.isEmpty { dnsProvider.zone = "" }
+        }
+        dnsProvider.zone = request.DNSZone?.lowercased() ?? dnsProvider.zone
+        dnsProvider.credentials = request.DNSCredentials ?? dnsProvider.credentials
+        if dnsProvider == DNSProvider() { return }
+        let (name, credentials) = (dnsProvider.name, dnsProvider.credentials)
+        guard (1...EngineLimits.dnsProviderBytes).contains(name.utf8.count),
+            name.allSatisfy({ $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "_") })
+        else { throw refusal("DNSProvider", "name cloudflare, or one of Lexicon's providers, with --dns-provider") }
+        guard (try? HostName(dnsProvider.zone))?.isWildcard == false else {
+            throw refusal("DNSZone", "name a zone of the provider, such as example.com, with --dns-zone")
+        }
+        let bytes = credentials.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        guard (1...EngineLimits.dnsCredentialBytes).contains(bytes) else {
+            throw refusal(
+                "DNSCredentials",
+                "give the provider's token, of up to \(EngineLimits.dnsCredentialBytes) bytes, with --dns-token-file")
+        }
+        guard name == DNSProvider.cloudflare else { return }
+        guard Self.isWord(credentials[DNSProvider.tokenName] ?? ""), dnsProvider.cloudflareURL.hasPrefix("https://"),
+            Set(credentials.keys).isSubset(of: [DNSProvider.tokenName, DNSProvider.addressName])
+        else {
+            throw refusal(
+                "DNSCredentials",
+                "Cloudflare takes an API token without spaces, and optionally an api_url with https://")
+        }
+    }
+
     fileprivate mutating func mergeDNS(_ request: Docker.HTTPSettings) throws(Failure) {
         if let text = request.DNSServer {
             guard let server = text.isEmpty ? "" : Self.server(text[...], defaultPort: 53) else {
@@ -138,6 +187,11 @@ extension ACMESettings {
         }
         guard dnsServer.isEmpty || dnsHook.isEmpty else {
             throw refusal("DNSHook", "records are set by a name server or by a hook: set the other to the empty string")
+        }
+        guard !dnsProvider.isSet || dnsServer.isEmpty && dnsHook.isEmpty else {
+            throw refusal(
+                "DNSProvider",
+                "records are set by a provider, a name server or a hook: set the other to the empty string")
         }
     }
 }
