@@ -31,8 +31,10 @@ struct NotifyAdd: EngineCommand {
             EXAMPLES
               swarmctl notify add ops https://ntfy.example/ops
               swarmctl notify add --format slack chat - <url.txt
-              swarmctl notify add --token-stdin mail 'smtp://ops@mail.example?from=ops@example.com&to=me@example.com'
-              swarmctl notify add phone 'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'
+              swarmctl notify add --token-stdin mail \\
+                'smtp://ops@mail.example?from=ops@example.com&to=me@example.com'
+              swarmctl notify add phone \\
+                'https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID'
               swarmctl notify add --ping 5m alive https://checks.example/ping/KEY
             """)
 

@@ -100,7 +100,8 @@ struct HTTPSet: EngineCommand {
 
             EXAMPLES
               swarmctl http set --acme-email ops@example.com
-              swarmctl http set --dns-provider cloudflare --dns-zone example.com --dns-token-file token.txt
+              swarmctl http set --dns-provider cloudflare --dns-zone example.com \\
+                --dns-token-file token.txt
               swarmctl http set --dns-server ns1.example.com --dns-key-file acme.key
               swarmctl http set --trusted-proxy 10.0.0.0/24 --proxy-protocol
               swarmctl http set --ports 8080,8443
