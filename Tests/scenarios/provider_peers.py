@@ -21,11 +21,11 @@ from harness import eventually, run
 POWERDNS_SCHEMA = Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
 
 
-def identity(folder: Path, name: str, address: str) -> tuple[Path, str]:
-    """A file with a key and a self-signed certificate for the address, and the certificate alone."""
+def identity(folder: Path, name: str, address: str, host: str = "peer.test") -> tuple[Path, str]:
+    """A file with a key and a self-signed certificate for the address and the host, and the certificate alone."""
     pem = folder / f"{name}.pem"
     key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pem)
-    names = ("-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{address}")
+    names = ("-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{address},DNS:{host}")
     public = run("openssl", "req", "-x509", *key, *names, stderr=subprocess.PIPE).stdout
     pem.write_text(pem.read_text() + public)
     return pem, public
@@ -90,6 +90,8 @@ class Cloudflare:
         status, result = self.result(request)
         errors = [] if status == 200 else [{"code": result[0], "message": result[1]}]
         body = {"success": not errors, "errors": errors, "messages": [], "result": None if errors else result}
+        if request.command == "DELETE" and not errors:
+            body = {"result": result}
         return status, {"Content-Type": "application/json"}, json.dumps(body).encode()
 
     def result(self, request: Request) -> tuple[int, Any]:

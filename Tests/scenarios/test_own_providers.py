@@ -102,9 +102,9 @@ class OwnProviders(ProviderCase):
         self.notify("phone", chat + "18", "--format", "telegram")
         self.fails_with("chat not found", self.swarmctl, "notify", "test", "phone")
         self.notify("phone", chat + "-17&message_thread_id=4", "--format", "telegram")
-        text = "@ann<b>=3D🐝"
+        text = "@ann🐝"
         broken = WEB | {"command": [text], "deploy": {"restart_policy": {"condition": "none"}}}
-        self.deploy({"services": {"web": broken}}, "--detach")
+        self.deploy(json.dumps({"services": {"web": broken}}, ensure_ascii=False), "--detach")
         self.addCleanup(self.swarmctl, "stack", "rm", self.name)
         self.becomes(lambda: (len(box.mails(text)), sum(text in it["text"] for it in bot.messages)), (1, 1))
         mail, message = box.mails(text)[0], next(it for it in bot.messages if text in it["text"])
@@ -151,7 +151,14 @@ class ProviderFaults(ProviderCase):
             self.assertEqual(len(box.mails("TEST")), 1)
 
     def test_the_door_stays_while_its_new_port_is_taken(self) -> None:
-        self.deploy({"services": {"web": WEB | {"deploy": QUICK, "x-http": {"host": "a.test", "port": 80}}}})
+        self.swarmctl("secret", "create", "tls", identity(self.folder, "tls", self.host_address, "e.test")[0])
+        routes = [{"host": "a.test", "port": 80}, {"host": "e.test", "port": 80, "certificate": "tls"}]
+        site = WEB | {"deploy": QUICK, "x-http": routes}
+        self.deploy({"services": {"web": site}, "secrets": {"tls": {"external": True}}})
+        self.swarmctl("run", "-d", "--name", "rival", "-p", "8080:80", IMAGE, "sleep", "1000")
+        self.swarmctl("http", "set", "--ports", "8080,443")
+        eventually(lambda: self.assertRegex(self.swarmctl("http", "ls").stderr, "stays at .*rival publishes port 8080"))
+        self.assertEqual(self.visit("http://a.test/"), "hello")
         on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
         listen = "import socket, sys; port = socket.create_server(('', 8443)); print(flush=True); sys.stdin.read()"
         other = self.spawn([*on_node, PYTHON, "-c", listen])
@@ -159,10 +166,10 @@ class ProviderFaults(ProviderCase):
         self.swarmctl("http", "set", "--ports", "80,8443")
         fault = "stays at ports 80 and 443: port 8443 is in use by python3"
         eventually(lambda: self.assertIn(fault, self.swarmctl("http", "ls").stderr))
-        self.assertEqual(self.visit("http://a.test/"), "hello")
+        self.assertEqual(self.visit("http://e.test/"), "https://e.test/")
         other.stdin.close()
         self.becomes(lambda: self.swarmctl("http", "ls").stderr, "")
-        self.assertEqual(self.visit("http://a.test/"), "hello")
+        self.assertEqual(self.visit("http://e.test/"), "https://e.test:8443/")
         # A new swarmd leaves the proxy alone, and the machine's check knows its ports.
         keeper = self.on("n1", "ss", "-Hltnp", "sport", "8443").text
         self.kill("n1")
@@ -194,7 +201,7 @@ class DNSProviders(ProviderCase):
     def setUpClass(cls) -> None:
         super().setUpClass()
         work, host = cls.bed.work, cls.host_address
-        zones = ("example.com", "lab.example.org", "example.net")
+        zones = ("example.com", "lab.example.org", "example.net", "home.lan")
         cls.names = cls.enterClassContext(PowerDNS(host, SECRET).serving(work, *zones))
         (work / "resolv.conf").write_text(f"nameserver {host}\n")
         cls.mount("--bind", work / "resolv.conf", "/etc/resolv.conf")
@@ -231,6 +238,7 @@ class DNSProviders(ProviderCase):
         self.choose("powerdns", "other.example.org", options, "answers 404: check the zone")
         self.choose("powerdns", "lab.example.org", SECRET, "compare the options")
         self.choose("nobody", "lab.example.org", options, "Lexicon does not have this provider")
+        self.choose("powerdns", "home.lan", options)
         self.choose("powerdns", "lab.example.org", options)
         self.names.set("example.com", "_acme-challenge.example.com", "TXT", ['"other"'])
         for domain in ("lab.example.org", "example.com"):

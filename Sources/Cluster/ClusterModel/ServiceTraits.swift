@@ -38,7 +38,7 @@ public struct ServiceTraits: Hashable, Sendable {
     }
 
     public mutating func noteRequest(among routes: [HTTPRoute]) {
-        guard let route = routes.first(where: { !$0.usesHTTP2 }) else { return }
+        guard let route = routes.first(where: { !$0.usesHTTP2 && !$0.usesTLS }) else { return }
         let request = FirstAnswer(route).description
         routeRequest = FirstAnswer.isAddress(request) ? request : nil
         isRequestGuessed = route.stripsPath || route.hosts.allSatisfy(\.isWildcard)

@@ -200,6 +200,7 @@ package final class ProxyControl: Sendable {
             }
             try File.createFolders("\(process.folder)/\(ProxyConfiguration.emptyFolder)", mode: 0o700)
             if plan.hasHTTP2Tasks, let fault = keepSplitter() { plan.faults.append(fault) }
+            choosePorts(&plan)
             try apply(&plan, &work)
             if !plan.hasHTTP2Tasks { splitter.retire() }
             if !process.hasKeeper { plan.faults.append(ProxyControl.keeperFault) }
@@ -209,6 +210,30 @@ package final class ProxyControl: Sendable {
             // The old configuration serves on, and must not lead to tasks that stop. New routes have no backend there.
             if isServing, let plan = try? wish.get() { try? changeServers(to: plan) }
             return DoorStatus(isServing: isServing, fault: ageNotice() + "\(error)")
+        }
+    }
+
+    /// Keeps a running proxy at its ports while a new one is taken. Its redirects then name those too.
+    private func choosePorts(_ plan: inout ProxyPlan) {
+        let held = process.ports
+        let new = plan.door.settings.hostPorts.filter { !held.contains($0) }
+        do {
+            if !new.isEmpty, process.isStarted {
+                for port in new {
+                    guard let rival = plan.portRivals[port] else { continue }
+                    throw Failure(.unavailable, "\(rival) publishes port \(port)")
+                }
+                _ = try ProxyKeeper.listen(at: new, portOwner: process.portOwner)
+            }
+        } catch {
+            plan.door.settings.hostPorts = held
+            plan.faults.append(
+                "the front door stays at ports \(held.map { String($0) }.joined(separator: " and ")): \(error)")
+        }
+        for port in plan.door.settings.hostPorts {
+            if let rival = plan.portRivals[port] {
+                plan.faults.append("\(rival) publishes port \(port), and gets its clients")
+            }
         }
     }
 
@@ -264,10 +289,7 @@ package final class ProxyControl: Sendable {
         // Write the file first: a proxy that restarts meanwhile reads it.
         try write(configuration.text(), to: ProxyKeeper.configurationFile)
         let ports = plan.door.settings.hostPorts
-        do { try process.makeWay(for: ports) } catch {
-            let held = process.ports.map { String($0) }.joined(separator: " and ")
-            plan.faults.append("the front door stays at ports \(held): \(error)")
-        }
+        process.makeWay(for: ports)
         if !isRunning || !process.isStarted { try load(name, haproxy, ports: ports) }
         try changeServers(to: plan)
         for old in try File.names(in: process.folder) where old.hasPrefix(ProxyControl.namePrefix) && old != name {

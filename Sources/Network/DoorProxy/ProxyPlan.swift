@@ -38,7 +38,7 @@ package struct ProxyPlan: Hashable, Sendable {
         static func < (a: Server, b: Server) -> Bool { (a.address, a.port) < (b.address, b.port) }
     }
 
-    let door: DoorOrder
+    var door: DoorOrder
     /// This node's address in the ingress network.
     let address: IPv4Address
     private(set) var routes: [Route] = []
@@ -57,6 +57,9 @@ package struct ProxyPlan: Hashable, Sendable {
     /// The names of the services whose traffic the leader wants.
     private(set) var measured: Set<String> = []
     private(set) var hasSleepingService = false
+    /// The door's ports that containers of this node publish, each with one of them. No socket of the host sees their
+    /// clients, and none has to hold them.
+    package var portRivals: [UInt16: String] = [:]
     /// Problems that affect single routes.
     package var faults: [String] = []
 

@@ -103,12 +103,8 @@ struct ProxyProcess: Sendable {
     }
 
     /// Stops a proxy that has other ports, so that it can start at these.
-    ///
-    /// - Throws: ``Failure`` if another program has one of them. The proxy then goes on.
-    func makeWay(for wanted: [UInt16]) throws {
-        let held = ports
-        guard held != wanted, isStarted else { return }
-        _ = try ProxyKeeper.listen(at: wanted.filter { !held.contains($0) }, portOwner: portOwner)
+    func makeWay(for wanted: [UInt16]) {
+        guard ports != wanted, isStarted else { return }
         stop()
         // Workers may end after their master, with a port that stays the same.
         _ = wait { (try? ProxyKeeper.listen(at: wanted) { _ in nil }) != nil }

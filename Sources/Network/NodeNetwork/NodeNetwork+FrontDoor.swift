@@ -44,10 +44,9 @@ extension NodeNetwork {
             var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
             if plan == nil { return nil }
             let ports = part.door?.settings.hostPorts ?? FrontDoor.ports
-            // Such a port is forwarded before any socket of the host sees its clients.
             for local in tasks.values.sorted(by: { $0.task.id < $1.task.id }) {
                 for port in local.task.ports where port.protocol == .tcp && ports.contains(port.publishedPort) {
-                    plan?.faults.append("\(local.title) publishes port \(port.publishedPort), and gets its clients")
+                    plan?.portRivals[port.publishedPort] = local.title
                 }
             }
             return plan

@@ -22,7 +22,8 @@ struct Cloudflare: Sendable {
             var message: String
         }
 
-        var success: Bool
+        /// The documented answer to a DELETE lacks it.
+        var success: Bool?
         var errors: [Problem]?
     }
 
@@ -98,7 +99,7 @@ struct Cloudflare: Sendable {
             }
         } catch { throw Failure(.unavailable, "cannot reach Cloudflare's API: \(ConnectionProblem(error))") }
         let outcome = try? JSONDecoder().decode(Outcome.self, from: answer.body)
-        if (200..<300).contains(answer.status), outcome?.success == true { return answer.body }
+        if (200..<300).contains(answer.status), let outcome, outcome.success != false { return answer.body }
         let problem = outcome?.errors?.first.map {
             " (\($0.code) \($0.message.replacing(token, with: "***").quotable))"
         }
