@@ -172,7 +172,8 @@ class NotificationsOfOneManager(NotifyCase):
     def test_chats_that_imitate_slack_get_no_mention(self) -> None:
         slack, discord = self.add("slack", "--format=slack"), self.add("discord")
         self.swarmctl("notify", "add", "--format=discord", "discord", f"{discord.url}/slack?thread_id=7")
-        self.break_service(BROKEN | {"command": "@everyone"})
+        folder = {"type": "bind", "source": "/missing/@everyone", "target": "/data", "read_only": True}
+        self.break_service(BROKEN | {"volumes": [folder]})
         self.becomes(lambda: [len(hook.accepted(self.name)) for hook in (slack, discord)], [1, 1])
         self.assertIn("@\u200beveryone", slack.accepted(self.name)[0].json["text"])
         self.assertEqual(discord.requests[0].query, "thread_id=7&wait=true")

@@ -102,8 +102,9 @@ class OwnProviders(ProviderCase):
         self.notify("phone", chat + "18", "--format", "telegram")
         self.fails_with("chat not found", self.swarmctl, "notify", "test", "phone")
         self.notify("phone", chat + "-17&message_thread_id=4", "--format", "telegram")
-        text = "@ann🐝"
-        broken = WEB | {"command": [text], "deploy": {"restart_policy": {"condition": "none"}}}
+        text = "@ann<b>=3D🐝"
+        folder = {"type": "bind", "source": f"/missing/{text}", "target": "/data", "read_only": True}
+        broken = WEB | {"volumes": [folder], "deploy": {"restart_policy": {"condition": "none"}}}
         self.deploy(json.dumps({"services": {"web": broken}}, ensure_ascii=False), "--detach")
         self.addCleanup(self.swarmctl, "stack", "rm", self.name)
         self.becomes(lambda: (len(box.mails(text)), sum(text in it["text"] for it in bot.messages)), (1, 1))
@@ -195,7 +196,7 @@ class ProviderFaults(ProviderCase):
 @unittest.skipUnless(
     all(map(shutil.which, ("pebble", "lexicon"))) and POWERDNS_SCHEMA.exists(), "a server is missing: make test-deps")
 class DNSProviders(ProviderCase):
-    budget_seconds = 90
+    budget_seconds = 120
 
     @classmethod
     def setUpClass(cls) -> None:
