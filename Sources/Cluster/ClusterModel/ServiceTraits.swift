@@ -15,7 +15,7 @@ public struct ServiceTraits: Hashable, Sendable {
     public var isDatabase = false
     /// The host name that its HTTP readiness probe tries besides `localhost`.
     public var probeHost: String?
-    /// The ``FirstAnswer`` of its first route with HTTP/1.1, as text.
+    /// The ``FirstAnswer`` of its first route with plain HTTP/1.1, as text.
     public var routeRequest: String?
     /// Whether visitors may never send that request: its host stands for a wildcard, or its route strips a path.
     public var isRequestGuessed = false
