@@ -56,16 +56,16 @@ class NamesOfContainers(ReadmeCase):
             self.fails_with(f"service scale {self.name}_far=0", self.client, client, "stop", names["far"])
 
     def test_port_lists_those_of_the_service(self) -> None:
-        names = {"far": "shop_front", "near": "shop_back", "full": f"{self.name}_full"}
+        names = {"here": "shop_back", "whole": f"{self.name}_whole", "away": "shop_front"}
         ports = {key: self.port + 1000 * index for index, key in enumerate(names)}
         self.begin({
-            key: service("n1" if key == "near" else "n2", container_name=name, ports=[f"{ports[key]}:81"])
+            key: service("n1" if key == "here" else "n2", container_name=name, ports=[f"{ports[key]}:81"])
             for key, name in names.items()
         })  # fmt: skip
         for key, name in names.items():
-            self.becomes(lambda name=name: self.docker("port", name).text, f"81/tcp -> 0.0.0.0:{ports[key]}")
             self.assertEqual(self.swarmctl("port", name, "81").text, f"0.0.0.0:{ports[key]}")
-        container = self.tasks(f"{self.name}_near")[0]["Status"]["ContainerStatus"]["ContainerID"]
+            self.assertEqual(self.docker("port", name).text, f"81/tcp -> 0.0.0.0:{ports[key]}")
+        container = self.tasks(f"{self.name}_here")[0]["Status"]["ContainerStatus"]["ContainerID"]
         self.assertEqual(self.docker("port", container).text, "")
 
     def test_other_meanings_come_first_and_two_holders_are_listed(self) -> None:

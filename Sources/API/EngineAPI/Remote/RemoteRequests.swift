@@ -115,7 +115,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             }
             loop.execute {
                 let (handler, context) = here.value
-                handler.found(result, target, head, context)
+                handler.found(result, head, context)
             }
         }
     }
@@ -156,7 +156,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     }
 
     private func found(
-        _ result: Result<Destination, any Error>, _ target: RemoteTarget, _ head: HTTPRequestHead,
+        _ result: Result<Destination, any Error>, _ head: HTTPRequestHead,
         _ context: ChannelHandlerContext
     ) {
         guard case .looking(let parts) = state else { return }
@@ -171,7 +171,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             context.fireChannelReadComplete()
         case .success(.node(let call)):
             state = .sending(call)
-            let text = target.head(of: head, at: call.place, caller: call.caller)
+            let text = call.target.head(of: head, at: call.place, caller: call.caller)
             call.channel.write(ByteBuffer(string: text), promise: nil)
             for part in parts.dropFirst() { send(part, call) }
             call.channel.flush()

@@ -12,8 +12,10 @@ struct PortCommand: EngineCommand {
     @Argument(help: "Show only this port of the container: PORT[/PROTOCOL]") var port: String?
 
     func run(_ engine: EngineClient) async throws {
-        let found = try await engine.reading(container: container) {
-            try await engine.get($0.path("json"), [("service-ports", "1")], as: Docker.Container.self)
+        let found = try await engine.orContainerName(container) { name in
+            try await engine.reading(container: name) {
+                try await engine.get($0.path("json"), [("service-ports", "1")], as: Docker.Container.self)
+            }
         }
         let ports = found.NetworkSettings.Ports.compactMapValues { $0 }
         for line in try PortCommand.lines(ports, only: port, of: container) { Console.line(line) }
