@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import LinuxSystem
 import Primitives
+import Synchronization
 
 /// A node's steps in a ``StackRestore``. The names on the disk show how far an interrupted step has come.
 extension VolumeBackups {
@@ -43,37 +44,41 @@ extension VolumeBackups {
 }
 
 extension NodeVolumes {
-    fileprivate func swap(_ order: RestoreOrder, for source: String, keepingAs aside: String) async throws {
-        let name = order.volume
+    func swap(_ order: RestoreOrder, for source: String, keepingAs aside: String) async throws {
         defer { onChange() }
-        try await turns.take(all: [name, source]) { [self] in
+        try await turns.take(all: [order.volume, source]) { [self] in
             try await OwnThread.run("volumes") { [self] in
-                try checkUsable(name)
-                try checkUnused(source)
-                let former = try folders.find(name)
-                guard try former != nil || folders.find(aside) != nil else {
-                    throw Failure(.notFound, "the volume is no longer on this node")
-                }
-                guard let next = try folders.find(source), case .present(let data) = identities.state(of: source) else {
-                    throw Failure(.notFound, "the data of \(source) is missing")
-                }
-                var labels = former?.definition.labels ?? order.labels
-                labels[VolumeFolders.asideLabel] = nil
-                if let former { try keepAside(former, as: aside) }
-                // The new creation time and handover tell the managers and the nodes with copies that this is other data.
-                try folders.write(VolumeDefinition(labels: labels), created: Clock.wallTime, of: source)
-                var random = SystemRandomNumberGenerator()
-                let identity = data.identity.after(HandoverID(using: &random))
-                try identities.assign(identity, .restore, isWritten: data.isWritten, to: source)
-                try identities.renaming { () throws(Failure) in
-                    try folders.install("\(folders.path)/\(source)", as: name)
-                }
-                report("destroy", next)
-                catalog.note(user: order.usedBy, of: name)
-                register(name)
-                if let volume = try folders.find(name) { report("create", volume) }
+                try swapping.withLock { _ in try rename(source, to: order, keepingAs: aside) }
             }
         }
+    }
+
+    private func rename(_ source: String, to order: RestoreOrder, keepingAs aside: String) throws {
+        let name = order.volume
+        try checkUsable(name)
+        try checkUnused(source)
+        let former = try folders.find(name)
+        guard try former != nil || folders.find(aside) != nil else {
+            throw Failure(.notFound, "the volume is no longer on this node")
+        }
+        guard let next = try folders.find(source), case .present(let data) = identities.state(of: source) else {
+            throw Failure(.notFound, "the data of \(source) is missing")
+        }
+        var labels = former?.definition.labels ?? order.labels
+        labels[VolumeFolders.asideLabel] = nil
+        if let former { try keepAside(former, as: aside) }
+        // The new creation time and handover tell the managers and the nodes with copies that this is other data.
+        try folders.write(VolumeDefinition(labels: labels), created: Clock.wallTime, of: source)
+        var random = SystemRandomNumberGenerator()
+        let identity = data.identity.after(HandoverID(using: &random))
+        try identities.assign(identity, .restore, isWritten: data.isWritten, to: source)
+        try identities.renaming { () throws(Failure) in
+            try folders.install("\(folders.path)/\(source)", as: name)
+        }
+        report("destroy", next)
+        catalog.note(user: order.usedBy, of: name)
+        register(name)
+        if let volume = try folders.find(name) { report("create", volume) }
     }
 
     fileprivate func discard(_ name: String) async throws {

@@ -22,6 +22,9 @@ public final class NodeVolumes: Sendable {
     /// The directories that ``discover()`` has examined.
     let discovered = Mutex<Set<String>>([])
     let arrivals = Mutex<[String: DataArrival]>([:])
+    /// Held while a restore swaps a volume. A report from between the two renames would lack the volume, and the
+    /// managers would let its standby copy take over with the replaced data.
+    let swapping = Mutex(())
     let writeWatch = Mutex<Task<Void, Never>?>(nil)
     let log: Logger
     let onEvent: @Sendable (VolumeEvent) -> Void

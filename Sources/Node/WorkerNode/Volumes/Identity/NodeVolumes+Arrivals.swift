@@ -20,7 +20,7 @@ struct DataArrival: Equatable {
 extension NodeVolumes {
     /// ``reported``, with a mark on users' volumes that are being filled. Lost data that returns stays missing meanwhile.
     public var settled: [NodeVolume] {
-        let present = reported
+        let present = swapping.withLock { _ in reported }
         let (names, known) = (Set(present.map(\.name)), Set(catalog.list.map(\.name)))
         arrivals.withLock { all in all = all.filter { known.contains($0.key) } }
         for name in known.subtracting(names) {
