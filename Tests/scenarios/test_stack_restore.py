@@ -1,6 +1,7 @@
 """A stack's data goes back to its backups as a whole or not at all, and a kit opens on a bare machine."""
 
 import re
+import shlex
 import shutil
 import subprocess
 import unittest
@@ -46,7 +47,7 @@ class RestoreCase(LabCase):
         """Runs the advised command."""
         commands = re.findall(f"swarmctl ({start}.*)", result.stdout)
         self.assertTrue(commands, result.output)
-        return self.swarmctl(*commands[-1].split(), node=node)
+        return self.swarmctl(*shlex.split(commands[-1]), node=node)
 
     def leftovers(self) -> list[str]:
         names = self.swarmctl("volume", "ls", "-q").text.split() + [str(path) for path in self.folder.iterdir()]
