@@ -284,7 +284,9 @@ let drivers: [Target] = [
         "Updating",
         ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
         for: .size),
-    tests("Updating", ["Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "SourceSchema"]),
+    tests(
+        "Updating",
+        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),

@@ -167,6 +167,18 @@ class UpdatesWithData(UpdateCase):
         self.swarmctl(*shlex.split(advised))
         self.becomes(self.page, "one")
 
+    def test_update_fails_although_the_converted_service_keeps_its_image(self) -> None:
+        self.publish("one", store(1))
+        worker = {"image": self.image, "environment": ["IS_WORKER=1"]}
+        web = {"image": self.image, "ports": [f"{self.port}:80"], "volumes": ["data:/data"], "deploy": BRIEF}
+        worker |= {"tmpfs": ["/data"], "depends_on": ["web"], "deploy": BRIEF | {"update_config": {"monitor": "20s"}}}
+        self.release(top={"services": {"web": web, "worker": worker}, "volumes": {"data": {}}})
+        self.publish("two", f'[ -z "$IS_WORKER" ] || {{ sleep 8; exit 1; }}; {store(2)}')
+        result = self.swarmctl("stack", "update", self.name, "web", "worker", must_succeed=False, seconds=400)
+        self.assertEqual(result.status, 2)
+        self.assertIn("rolled back in part", result.stderr)
+        self.becomes(self.page, "two")
+
     def test_new_major_version_of_a_database_interrupts_it_once(self) -> None:
         folder = "/var/lib/postgresql/data"
         self.publish("sixteen", f"[ -e {folder}/rows ] || date +%N.%s >{folder}/rows; {SERVE}")
@@ -267,6 +279,14 @@ class ChecksOfHostedRegistries(RegistryCase):
         self.assertEqual((result.status, self.registry.counted), (0, 0), result.output)
         self.assertIn(f"swarmctl stack update {self.name} {self.name}", result.text)
         self.assertIn(f"{self.name}:2", result.text)
+
+    def test_endless_list_of_tags_is_no_outage(self) -> None:
+        self.deploy_private()
+        page = json.dumps({"tags": [f"build-{number}" for number in range(100_001)]}).encode()
+        self.registry.fixed["/tags/list"] = (200, page, {})
+        result = self.outdated()
+        self.assertEqual(result.status, 0, result.output)
+        self.assertIn("has too many tags", result.text)
 
     def test_retry_after_is_honoured(self) -> None:
         self.deploy_private()

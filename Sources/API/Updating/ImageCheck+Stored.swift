@@ -13,7 +13,7 @@ extension ImageCheck {
             var row = ImageCheck.Service(Name: image.name, Image: image.tag)
             (row.Stack, row.RunningDigest) = (image.service.spec.stack, image.record.image.digestPart)
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
-            row.AutoUpdate = image.service.spec.labels[ImageUpdates.label]
+            (row.AutoUpdate, row.TooManyTags) = (image.service.spec.labels[ImageUpdates.label], image.hasTooManyTags)
             if image.newerDigest != nil || image.questions.isEmpty {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.rawValue)
             }
@@ -37,10 +37,7 @@ extension ImageUpdates {
         if hours == 0 { images.removeAll { $0.verdict == .open } }
     }
 
-    /// Queues a user's request to update services of a stack.
-    ///
-    /// - Parameter names: with or without the stack's.
-    /// - Returns: the full names.
+    /// Queues a user's request to update services, which may be named by their keys, and returns their full names.
     public mutating func request(
         _ names: [String], ofStack stack: String, by caller: Caller, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> [String] {

@@ -64,7 +64,7 @@ extension ImageUpdater {
             switch known ?? .failure(Failure(.unavailable, "its node is \(save.node.status.state)")) {
             case .success(let id):
                 draft.run.backup = String(id.prefix(8))
-                lines.append("Saved \(name) on \(host) as backup \(draft.run.backup)")
+                lines.append("Saved \(name) on \(host) with backup \(draft.run.backup)")
             case .failure(let failure):
                 let reason = "the backup of \(name) on \(host) has failed"
                 return draft.skip(group, reason, detail: failure.description, &random)

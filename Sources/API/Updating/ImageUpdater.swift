@@ -27,9 +27,7 @@ public struct ImageNotice: Hashable, Sendable {
 public struct ImageUpdater: Sendable {
     public enum Step: Sendable {
         case wait
-        /// The answers go to ``ImageUpdater/onAnswers(_:to:now:)``.
         case ask(Inquiry)
-        /// The result goes to ``ImageUpdater/onSaved(_:_:)``.
         case save(Save)
         case store(Write)
     }
@@ -110,9 +108,9 @@ public struct ImageUpdater: Sendable {
         }
     }
 
-    /// - Parameter result: the backup's ID.
-    public mutating func onSaved(_ save: Save, _ result: Result<String, Failure>) {
-        saved.append((save.node.id, save.order.volume, result))
+    /// The result is the backup's ID. Its companions are the other volumes of the container, which the node has saved too.
+    public mutating func onSaved(_ save: Save, _ result: Result<String, Failure>, companions: [String] = []) {
+        saved += ([save.order.volume] + companions).map { (save.node.id, $0, result) }
     }
 
     /// The sorted names of the services whose time has come, by stack.

@@ -15,8 +15,7 @@ public enum ImageUpdateLimits {
     public static let runTime = Duration.seconds(3 * 3600)
     /// Other runs wait for a deployment until it has this age.
     static let exclusiveTime = Duration.seconds(900)
-    /// As for `stack deploy`.
-    static let deploymentTimeout = Duration.seconds(300)
+    static let deploymentTimeout = Duration.seconds(900)
 
     /// Together, these keep the cluster's object within a transaction.
     static let trackedImages = 500

@@ -18,7 +18,7 @@ public struct RegistryQuestion: Hashable, Sendable {
 
 public enum RegistryAnswer: Hashable, Sendable {
     case digest(String)
-    case tags([String])
+    case tags([String]), tooManyTags
     case platforms([Platform])
     /// The registry lacks the image, or refuses the accounts.
     case refused(String)
@@ -28,7 +28,7 @@ public enum RegistryAnswer: Hashable, Sendable {
     var fault: String? {
         switch self {
         case .refused(let text), .unavailable(let text, _): text
-        case .digest, .tags, .platforms: nil
+        case .digest, .tags, .tooManyTags, .platforms: nil
         }
     }
 

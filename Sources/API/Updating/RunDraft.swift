@@ -53,8 +53,6 @@ struct RunDraft {
             incarnation: write.cluster.incarnation)
     }
 
-    // MARK: The deployment
-
     /// Stores a deployment without a client, which the leader executes, watches and undoes like any other.
     mutating func deploy(_ group: [WatchedImage], platforms: [Platform], log: [String], _ random: inout SeededRandom)
         -> ImageUpdater.Step
@@ -67,7 +65,7 @@ struct RunDraft {
             part.estimatedBytes <= StateLimits.estimatedTransactionBytes
         else { return skip(group, "the stack is too large for one update: deploy its files", &random) }
         var deployment = record(id)
-        (deployment.rollsBack, deployment.timeout) = (true, ImageUpdateLimits.deploymentTimeout)
+        (deployment.rollsBack, deployment.timeout) = (true, timeout(for: plan.specs))
         (deployment.phase, deployment.hasPlan, deployment.isOfImageUpdate) = (.applying, true, true)
         (deployment.log, deployment.steps) = (log, plan.services.map { StoredDeployment.Step(.service, $0.name) })
         if run.isScheduled { deployment.isOfAdministrator = !needsPolicy(plan) }
@@ -75,6 +73,17 @@ struct RunDraft {
         (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
         write.changes = [.create(.deployment(deployment)), .create(.revision(part))]
         return stored()
+    }
+
+    /// At least as long as the stack's last deployment had, and as the rollouts take by their own settings.
+    private func timeout(for specs: [ServiceSpec]) -> Duration {
+        let last = tables.deployments(ofStack: run.stack).last { $0.phase == .succeeded }?.timeout ?? .zero
+        return specs.reduce(max(last, ImageUpdateLimits.deploymentTimeout)) { longest, spec in
+            let tasks = if case .replicated(let count) = spec.mode { Int(clamping: count) } else { tables.nodes.count }
+            let start = max(spec.startTimeout, spec.task.container.healthcheck?.startPeriod ?? .zero)
+            let rollout = start + (spec.update.delay + spec.update.monitor) * tasks
+            return max(longest, min(rollout, DeploymentLimits.watchTimeout))
+        }
     }
 
     private func record(_ id: DeploymentID) -> StoredDeployment {
@@ -124,11 +133,7 @@ struct RunDraft {
         return plan
     }
 
-    // MARK: Outcomes
-
-    /// Ends the update of an image that was not deployed.
-    ///
-    /// - Parameter detail: for the history, where viewers do not get it.
+    /// Ends the update of an image that was not deployed. The detail goes into the history, and not to viewers.
     mutating func skip(_ group: [WatchedImage], _ reason: String, detail: String = "", _ random: inout SeededRandom)
         -> ImageUpdater.Step
     {
@@ -154,18 +159,18 @@ struct RunDraft {
         else { return nil }
         var group = run.updating.compactMap(tables.service(named:)).compactMap { WatchedImage($0, in: tables) }
         let digest = run.image.digestPart ?? ""
-        let cause = deployment.cause.map { $0.kind(DeploymentCause.self) }
-        let verdict = verdict(after: cause, on: digest, group)
-        for index in group.indices where group[index].record.image.digestPart != digest && verdict != .open {
-            (group[index].record.judged, group[index].record.verdict) = (digest, verdict)
+        let verdict = verdict(after: deployment, on: digest)
+        for index in group.indices where group[index].record.image.digestPart != digest {
+            group[index].record.digest = digest
+            if verdict != .open { (group[index].record.judged, group[index].record.verdict) = (digest, verdict) }
         }
         write.cluster.imageUpdates.keep(group, in: tables)
         let hasNewImage = group.contains { $0.record.image.digestPart == digest }
         if hasNewImage { moveBaseline(after: deployment) }
         let restore = "swarmctl stack restore \(run.stack) --at \(run.backup)"
         var lines = run.backup.isEmpty ? [] : ["To return to the data from before the update: \(restore)"]
-        guard let cause else { return conclude(.updated, "Updated \(subject) to \(new)", lines) }
-        var summary = "The update of \(subject) to \(new) has failed (\(cause.rawValue))"
+        guard let cause = deployment.cause else { return conclude(.updated, "Updated \(subject) to \(new)", lines) }
+        var summary = "The update of \(subject) to \(new) has failed (\(cause.name))"
         if hasNewImage {
             summary += ", and the new image stays"
             let fates = deployment.partialRollback(in: tables)?.split(separator: "\n").dropFirst() ?? []
@@ -175,16 +180,15 @@ struct RunDraft {
         } else {
             summary += ", and the former image runs"
         }
-        if verdict == .untried { lines.append("No node could get the image, so the next update tries it again.") }
+        if verdict == .untried { lines.append("The image has not started, so the next update tries it again.") }
         return conclude(.failed, summary, [status] + lines)
     }
 
-    private func verdict(after cause: DeploymentCause?, on digest: String, _ group: [WatchedImage])
-        -> TrackedImage.Verdict
-    {
-        if cause == .cancelled { return .failed }
-        guard cause == .tasksFailed || cause == .timedOut else { return .open }
-        let tasks = group.flatMap { tables.tasks(of: $0.service.id) }
+    private func verdict(after end: StoredDeployment, on digest: String) -> TrackedImage.Verdict {
+        let cause = end.cause?.kind(DeploymentCause.self)
+        guard cause == .tasksFailed || cause == .timedOut else { return cause == .cancelled ? .failed : .open }
+        if end.changes.isEmpty, !end.events.contains(where: { $0.kind == .hookStarted }) { return .untried }
+        let tasks = run.updating.compactMap(tables.service(named:)).flatMap { tables.tasks(of: $0.id) }
             .filter { $0.spec.container.image.digestPart == digest }
         let hasStarted = tasks.contains { $0.status.container != nil || $0.status.state == .failed }
         return tasks.isEmpty || hasStarted ? .failed : .untried

@@ -29,6 +29,7 @@ public struct WatchedImage: Sendable {
     private let firstHold: ImageHold?
     private let formerDigests: Set<String>
     private let isChecked: Bool
+    var hasTooManyTags = false
 
     /// Nil for a preview, and for the temporary job of a hook or command.
     public init?(_ service: Service, in tables: ClusterTables) {
@@ -100,8 +101,6 @@ public struct WatchedImage: Sendable {
         return isDatabase && record.verdict == .failed ? .database : nil
     }
 
-    // MARK: Questions and answers
-
     private static func split(_ tagged: String) -> (repository: String, tag: String) {
         guard let colon = tagged.lastIndex(of: ":"), !tagged[colon...].contains("/") else { return (tagged, "latest") }
         return (String(tagged[..<colon]), String(tagged[colon...].dropFirst()))
@@ -126,7 +125,6 @@ public struct WatchedImage: Sendable {
         return RegistryQuestion(subject: subject, image: image, accounts: accounts)
     }
 
-    /// The questions of a check.
     public var questions: [RegistryQuestion] { [question(.digest), question(.tags)].compactMap { $0 } }
 
     /// Takes the answers to its ``questions``. The former findings stay where a registry gave none.
@@ -137,6 +135,7 @@ public struct WatchedImage: Sendable {
             switch answer {
             case .digest(let digest): record.digest = digest == record.image.digestPart ? "" : digest
             case .tags(let tags): record.newerTags = VersionTag(Self.split(tag).tag)?.successors(among: tags) ?? []
+            case .tooManyTags: hasTooManyTags = true
             case .platforms, .refused, .unavailable: break
             }
         }

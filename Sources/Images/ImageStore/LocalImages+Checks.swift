@@ -3,7 +3,6 @@ public import Primitives
 /// The error of a check, whose caller decides when to ask again.
 public struct RegistryRefusal: Error, Sendable {
     public var failure: Failure
-    /// The registry's `Retry-After`.
     public var retryAfter: Duration?
 }
 
@@ -19,11 +18,12 @@ extension LocalImages {
         }
     }
 
+    /// A list that is too long for a check fails with `resourceExhausted`.
     public nonisolated func checkTags(of name: ImageReference, as login: RegistryCredentials?) async throws -> [String]
     {
         try await check("list the tags of", name, login) { [registry] target in
             try await RegistryClient.answer(of: target, within: ImageStoreLimits.tagCheckTimeout) {
-                try await registry.tags(of: target, limit: ImageStoreLimits.maximumCheckedTags)
+                try await registry.tags(of: target, within: ImageStoreLimits.checkTimeout)
             }
         }
     }

@@ -142,11 +142,13 @@ extension RegistryClient {
         } catch { throw Failure(.unavailable, "\(url): \(RegistryError(transport: error))") }
     }
 
-    /// All tags of a repository, in the registry's order.
-    func tags(of target: Target, limit: Int = ImageStoreLimits.maximumTagsPerRepository) async throws -> [String] {
+    /// All tags of a repository, in the registry's order. A time for its pages replaces the usual limit of tags.
+    func tags(of target: Target, within time: Duration? = nil) async throws -> [String] {
         struct Answer: Decodable { var tags: [String]? }
         var tags: [String] = []
         let first = "/v2/\(target.repository)/tags/list?n=\(ImageStoreLimits.tagsPerAnswer)"
+        let limit = time == nil ? ImageStoreLimits.maximumTagsPerRepository : ImageStoreLimits.maximumCheckedTags
+        let deadline = time.map { ContinuousClock.now + $0 }
         var next: String? = first
         while let location = next {
             let (names, rest) = try await retrying(at: target) {
@@ -161,7 +163,7 @@ extension RegistryClient {
             // A registry that ignores `last` repeats its page.
             guard let last = names.last, last != tags.last else { break }
             tags += names
-            guard tags.count <= limit else {
+            guard tags.count <= limit, rest == nil || deadline.map({ .now < $0 }) ?? true else {
                 throw Failure(
                     .resourceExhausted,
                     "the repository has more than \(limit) tags: name those that you want"

@@ -15,6 +15,7 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         public var NewerDigest: String?
         /// The image's names with newer versions, oldest first.
         public var NewerImages: [String] = []
+        public var TooManyTags = false
         public var AutoUpdate: String?
         /// Why no update takes ``NewerDigest``, or why the image is never checked: a fixed word, and a clause.
         public var Skipped: String?
@@ -22,7 +23,6 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         /// Whether a request that names the service takes ``NewerDigest``.
         public var CanUpdate = false
         public var Updating = false
-        /// Why the registry gave no answer.
         public var Error: String?
 
         public init(Name: String, Image: String) { (self.Name, self.Image) = (Name, Image) }

@@ -51,8 +51,7 @@ enum ImageUpdateRoute: SubjectRoute, Equatable {
 }
 
 extension EngineAPI {
-    /// - Parameter asks: whether the registries are asked now, for the stacks that the caller may deploy. Their answers
-    ///   are not stored.
+    /// - Parameter asks: whether the registries are asked now. Their answers are not stored.
     fileprivate func imageCheck(ofStack stack: String?, asks: Bool) async throws -> ImageCheck {
         let (tables, rights) = (try await managerTables(), caller.rights)
         var images = WatchedImage.all(in: tables) { spec in

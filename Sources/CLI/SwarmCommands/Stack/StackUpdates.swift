@@ -45,6 +45,7 @@ struct StackUpdate: WaitingCommand {
     @Argument(help: "Services to update") var services: [String]
 
     func run(_ engine: EngineClient) async throws {
+        let known = try await engine.deployments(ofStack: stack).map(\.ID)
         let names = try await engine.beginUpdate(ofStack: stack, services: services)
         Console.row("Updating \(names.joined(separator: ", "))")
         var rows: [ImageCheck.Service]
@@ -52,10 +53,12 @@ struct StackUpdate: WaitingCommand {
             try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds))
             rows = try await engine.imageCheck(ofStack: stack, asks: false).Services.filter { names.contains($0.Name) }
         } while rows.contains(where: \.Updating)
+        // A deployment may fail and yet leave the new image.
+        let failed = try await engine.deployments(ofStack: stack).filter { !known.contains($0.ID) && $0.Cause != nil }
         let left = rows.filter { $0.NewerDigest != nil || $0.Error != nil || $0.Skipped != nil }
-        for row in rows where !left.contains(row) { Console.row("\(row.Name) has the newest \(row.Image)") }
-        if left.isEmpty { return }
-        let lines = left.map { "\($0.Name) was not updated: " + ($0.Error ?? $0.SkippedBecause ?? "see the history") }
+        var lines = left.map { "\($0.Name) was not updated: \($0.Error ?? $0.SkippedBecause ?? "see the history")" }
+        lines += failed.flatMap { ["deployment \($0.ID) " + DeploymentText.state(of: $0)] + ($0.Log ?? []) }
+        if lines.isEmpty { return rows.map { "\($0.Name) has the newest \($0.Image)" }.forEach(Console.row) }
         throw CommandFailure(lines.joined(separator: "\n") + "\nSee: swarmctl status --since 1h", status: .notReached)
     }
 }
@@ -66,7 +69,8 @@ extension ImageCheck {
         func short(_ digest: String?) -> String { String(digest?.split(separator: ":").last?.prefix(12) ?? "") }
         let outdated = Services.filter { $0.NewerDigest != nil || !$0.NewerImages.isEmpty }
         let unchecked = Services.filter { $0.NewerDigest == nil && $0.Skipped != nil }
-        let notes = unchecked.map { "\($0.Name) is not checked: \($0.SkippedBecause ?? "")." }
+        var notes = unchecked.map { "\($0.Name) is not checked: \($0.SkippedBecause ?? "")." }
+        notes += Services.filter(\.TooManyTags).map { "\($0.Image) has too many tags to look for newer ones." }
         guard !outdated.isEmpty else {
             let isComplete = Services.allSatisfy { $0.Error == nil }
             return (isComplete ? ["No service has a newer image."] : []) + notes
@@ -77,9 +81,8 @@ extension ImageCheck {
         }
         let titles = ["SERVICE", "IMAGE", "RUNNING", "NEWER IMAGE", "NEWER TAGS", "AUTO-UPDATE"]
         let free = Dictionary(grouping: outdated.filter { $0.CanUpdate && $0.Skipped == nil }) { $0.Stack ?? "" }
-        let updates = free.values.map { "To take the newer images: " + $0[0].command(updating: $0) }.sorted()
-        return TextTable(rows: [titles] + rows).lines(width: nil) + [""] + updates + outdated.flatMap(\.remedies)
-            + notes
+        let ways = free.values.map { "To take the newer images: " + $0[0].command(updating: $0) }.sorted()
+        return TextTable(rows: [titles] + rows).lines(width: nil) + [""] + ways + outdated.flatMap(\.remedies) + notes
     }
 }
 
@@ -91,7 +94,7 @@ extension ImageCheck.Service {
     }
 
     fileprivate var remedies: [String] {
-        var (images, lines) = (Array(NewerImages.suffix(1)), [String]())
+        var (images, lines) = (Array(NewerImages.prefix(1)), [String]())
         if let digest = NewerDigest, Stack == nil || Skipped == "pinned" {
             images.insert("\(Image)@\(digest)", at: 0)
         } else if let reason = SkippedBecause {

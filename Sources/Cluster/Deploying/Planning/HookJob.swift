@@ -37,7 +37,7 @@ extension ServiceProcedure.Hook {
         var container = service
         container.arguments = command
         if !image.isEmpty {
-            container.image = image
+            (container.image, container.registryAuth) = (image, service.ownAccount(for: image))
             // The entrypoint, user and working directory were meant for the service's own image.
             (container.command, container.user, container.workingDirectory) = ([], "", "")
         }

@@ -37,6 +37,7 @@ final class ImageChecker: ImageCheckPort {
         while true {
             do { return try await ask(question, as: accounts.popFirst()) } catch let refusal as RegistryRefusal {
                 let (code, text) = (refusal.failure.code, refusal.failure.description)
+                if code == .resourceExhausted, question.subject == .tags { return .tooManyTags }
                 if code == .unavailable { return .unavailable(text, retryAfter: refusal.retryAfter) }
                 if accounts.isEmpty || code != .unauthenticated && code != .permissionDenied { return .refused(text) }
             } catch { return .refused("\(error)") }

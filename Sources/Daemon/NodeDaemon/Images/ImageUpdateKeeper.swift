@@ -49,7 +49,7 @@ struct ImageUpdateKeeper: Sendable {
             try Task.checkCancellation()
             machine.onAnswers(answers, to: inquiry, now: Clock.wallTime)
         case .save(let save):
-            do { machine.onSaved(save, .success(try await backUp(save))) } catch {
+            do { try await backUp(save, &machine) } catch {
                 try Task.checkCancellation()
                 daemon.log.warning("the backup of \(save.order.volume) before an update has failed: \(error)")
                 machine.onSaved(save, .failure(Failure(.unavailable, "\(error)")))
@@ -63,8 +63,7 @@ struct ImageUpdateKeeper: Sendable {
         return true
     }
 
-    /// - Returns: the backup's ID.
-    private func backUp(_ save: ImageUpdater.Save) async throws -> String {
+    private func backUp(_ save: ImageUpdater.Save, _ machine: inout ImageUpdater) async throws {
         let line = try await withThrowingTaskGroup(of: Docker.BackupLine.self) { group in
             group.addTask { try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in } }
             group.addTask {
@@ -77,6 +76,6 @@ struct ImageUpdateKeeper: Sendable {
         if let damage = line?.Damage { throw Failure(.dataLoss, save.order.repository.text(ofDamage: damage)) }
         guard let snapshot = line?.Snapshot else { throw Failure(.internal, "the node has named no backup") }
         if let warning = line?.Warning { daemon.log.warning("the backup of \(save.order.volume): \(warning)") }
-        return snapshot
+        machine.onSaved(save, .success(snapshot), companions: line?.Companions ?? [])
     }
 }

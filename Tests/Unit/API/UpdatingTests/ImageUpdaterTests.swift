@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import ClusterState
+import Deploying
 import Orchestration
 import Primitives
 import SourceSchema
@@ -100,6 +101,25 @@ import Testing
         let steps = world.tables.deployments(ofStack: "shop").last?.steps ?? []
         #expect(steps.contains { $0.kind == .hook && $0.state == .done } && world.running("shop_web") == "two")
         #expect(world.tables.revisions(of: .stack("shop")).last?.procedures == [procedure])
+    }
+
+    @Test func `A hook at another registry does not get the service's account`() throws {
+        var container = ContainerSpec(image: Self.web)
+        container.registryAuth = RegistryAuth(username: "ann", password: "secret")
+        let spec = ServiceSpec(name: "shop_web", task: TaskSpec(container: container))
+        let accounts = ["", "reg.test/tools:1", "other.test/tools:1"].map { image -> RegistryAuth? in
+            var hook = ServiceProcedure.Hook()
+            hook.image = image
+            return hook.job(for: spec, hasTasks: true).task.container.registryAuth
+        }
+        #expect(accounts == [container.registryAuth, container.registryAuth, nil])
+    }
+
+    @Test mutating func `A slow rollout gets the time that it needs`() throws {
+        try world.add("web") { ($0.mode, $0.update.delay) = (.replicated(3), .seconds(600)) }
+        try publish("two", seconds: 60)
+        let timeout = try #require(world.tables.deployments(ofStack: "shop").last?.timeout)
+        #expect(timeout > .seconds(1800))
     }
 
     @Test mutating func `The stack's present policy applies to a schedule and to a deployer`() throws {
