@@ -183,7 +183,14 @@ if [ "$scenario" = reboot ]; then
 fi
 [ "$scenario" != lxc ] || node_in_lxc
 [ "$scenario" != lxc-shop ] || shop_in_lxc
-[ "$scenario" != small ] || small_machine
+if [ "$scenario" = small ]; then
+    if [ ! -e /begun ]; then
+        touch /begun
+        small_machine
+        exit
+    fi
+    with_memory_controller
+fi
 [ "$scenario" != cloud-init ] || joins_by_cloud_init
 if [ "$scenario" = all ] || [ "$scenario" = installations ]; then
     own_installation

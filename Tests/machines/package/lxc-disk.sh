@@ -8,7 +8,7 @@ root=$node/rootfs
 rm -rf "$node"
 mkdir -p "$root"
 for unit in lxc-net haproxy; do ln -sf /dev/null "$tree/etc/systemd/system/$unit.service"; done
-tar -C "$tree" --exclude={./var/lib/lxc,./usr/lib/modules,'./dev/*','*.deb',checks.service} -c . | tar -C "$root" -x
+tar -C "$tree" --exclude={./var/lib/lxc,./usr/lib/modules,'./etc/apparmor.d/*lxc*','./dev/*','*.deb',checks.service} -c . | tar -C "$root" -x
 for unit in lxc lxc-monitord networking; do ln -sf /dev/null "$root/etc/systemd/system/$unit.service"; done
 echo node >"$root/etc/hostname"
 echo "127.0.0.1 localhost node" >"$root/etc/hosts"

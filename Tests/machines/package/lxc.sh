@@ -69,6 +69,12 @@ END
     comes_true "the host reaches the task through the overlay" 120 shows hello 192.0.2.1:8080
     does "scale" inside swarmctl service scale s_web=3
     report_container
+
+    phase "without nesting"
+    does "the container stops again" lxc-stop -n node --kill
+    sed -i /allow_nesting/d /var/lib/lxc/node/config
+    start_container
+    refuses "check fails, and gives Proxmox's line" "--features nesting=1" inside swarmctl check
 }
 
 shop_in_lxc() {

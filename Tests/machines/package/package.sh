@@ -10,7 +10,7 @@
 #   cloud-init     Debian's cloud-init installs the package, and joins a lab
 #   lxc            a node in an unprivileged container of Debian's LXC, alone and with a second node
 #   lxc-shop       the shop in that container
-#   small          512 MB and no memory controller, as on a Raspberry Pi
+#   small          512 MB: first without the memory controller and PSI, as on a Raspberry Pi, then with them
 # DEBIAN_SUITE=trixie boots Debian 13, with its own kernel.
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
@@ -35,7 +35,7 @@ packages+=,needrestart
 [ "$scenario" != cloud-init ] || packages+=,cloud-init,python3-cffi-backend
 [[ $scenario != lxc* ]] || packages+=,lxc,lxcfs,uidmap
 memory=2048 options="console=ttyS0 net.ifnames=0 panic=-1 systemd.show_status=1"
-[ "$scenario" != small ] || memory=512 options+=" cgroup_disable=memory"
+[ "$scenario" != small ] || memory=512
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
 fail() {
@@ -45,8 +45,8 @@ fail() {
 }
 
 case $scenario in
-all | lifecycle | reboot) boots="1 2" ;;
-installations | lxc | lxc-shop | cloud-init | small) boots=1 ;;
+all | lifecycle | reboot | small) boots="1 2" ;;
+installations | lxc | lxc-shop | cloud-init) boots=1 ;;
 files | release | first-boot) boots= ;;
 *) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot lxc lxc-shop cloud-init small" ;;
 esac
@@ -140,10 +140,12 @@ cp -r deploy $start/checks/source/
 for library in $(ldd "$programs/swarmd" "$programs/swarmctl" | awk '$3 ~ /swift/ { print $3 }' | sort -u); do
     install -D -m 644 "$library" "$start/swift$library"
 done
-PACKAGE_VERSION=$version+1 deploy/package.sh "$programs" $work/second >/dev/null
+if [[ $scenario != lxc* && $scenario != small ]]; then
+    PACKAGE_VERSION=$version+1 deploy/package.sh "$programs" $work/second >/dev/null
+    mv $work/second/*.deb $start/checks/second.deb
+fi
 mv $work/first/*.deb $start/checks/first.deb
 mv $work/first/*.tar.gz $start/checks/archive.tar.gz
-mv $work/second/*.deb $start/checks/second.deb
 # The one image: busybox.
 mkdir -p $start/image/{bin,etc,tmp}
 cp $start/bin/busybox $start/image/bin/
@@ -163,6 +165,8 @@ rm -rf $start $work/first $work/second
 # --- the run -------------------------------------------------------------------------------------------------------
 
 boot() { # boot NUMBER: until the machine powers off or starts again
+    local options=$options
+    [ "$scenario $1" != "small 1" ] || options+=" cgroup_disable=memory psi=0"
     # machine.sh says why there is a single thread.
     timeout "$timeout_seconds" qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -monitor none \
         -accel tcg,thread=single -cpu max -smp 2 -m $memory -serial "file:$work/boot.$1" -serial stdio \

@@ -17,6 +17,25 @@ small_machine() {
     says "status names it" $remedy "$(swarmctl status --all 2>&1)"
     # shellcheck disable=SC2034  # went_on reads it.
     before=$(running)
+    phase "a busy machine"
+    does "a container that reads more than the cache holds is spared" swarmctl run --rm box:1 sh -c \
+        'head -c 500000000 /dev/zero >/file && { timeout 30 sh -c "while cat /file; do :; done" >/dev/null; [ $? = 143 ]; }'
+    runs_out_of_memory
+    systemctl reboot
+}
+
+with_memory_controller() {
+    phase "with the remedy"
+    comes_true "the stack is there again" 300 has_begun 2
+    comes_true "it answers again" 120 answers
+    same "its limit counts" 1 "$(grep -rx --include memory.max 33554432 /sys/fs/cgroup 2>/dev/null | wc -l)"
+    comes_true "the advice has ended" 60 sh -c 'said=$(swarmctl status --all 2>&1) && ! echo "$said" | grep cgroup_enable'
+    # shellcheck disable=SC2034
+    before=$(running)
+    runs_out_of_memory
+}
+
+runs_out_of_memory() {
     takes_all_memory "at once" 'tail /dev/zero'
     # Each step needs a program from the disk, so the shortage slows its own cause.
     takes_all_memory "step by step" 'while head -c 2000000 /dev/zero; do usleep 50000; done | tail'
@@ -26,7 +45,7 @@ takes_all_memory() { # takes_all_memory NAME SCRIPT
     local daemon
     daemon=$(systemctl show --property MainPID --value swarmd)
     phase "a container takes all memory $1"
-    timeout 180 swarmctl run --rm box:1 sh -c "$2" >/dev/null 2>&1
+    timeout 300 swarmctl run --rm box:1 sh -c "$2" >/dev/null 2>&1
     same "$1: it is killed" 137 $?
     echo "# kills by swarmd so far: $(journalctl -u swarmd | grep -c 'memory ran out')"
     comes_true "$1: the stack answers" 60 answers
