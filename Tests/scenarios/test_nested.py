@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from harness import IMAGE, LabCase, Result, slow
+from harness import IMAGE, LabCase, Result, eventually, slow
 from harness.nested import ROOT_ID, NestedNode
 from harness.registry import Registry
 
@@ -158,8 +158,12 @@ class NestedLimits(Nesting, LabCase):
         self.fails_with("curl: (", self.inside, *curl, f"[::1]:{self.port}")
 
     def test_join_names_the_missing_device(self) -> None:
+        def status() -> str:
+            return self.swarmctl("status", must_succeed=False).stdout
+
         self.assertIn(PROXMOX_LINE, self.inside("swarmctl", "check").stdout)
         self.assertIn(PROXMOX_LINE, self.inside("swarmctl", "join", self.swarmctl("token", "worker", "-q").text).stderr)
+        eventually(lambda: self.assertIn("n2 cannot start containers", status()))
         self.swarmctl("leave", node="n2")
 
     def test_layers_of_a_privileged_past_are_unpacked_again(self) -> None:

@@ -14,6 +14,8 @@ public struct Shortfall: Hashable, Sendable {
         public static let processLimit = Kind(name: "process-limit")
         public static let userNamespace = Kind(name: "user-namespace")
         public static let egressRules = Kind(name: "egress-rules")
+        /// Only a cluster's single node can start containers without it.
+        public static let tunDevice = Kind(name: "tun-device")
         /// A task has the folder that a file system of fstab should cover.
         public static let mount = Kind(name: "mount")
     }
@@ -120,6 +122,11 @@ extension Shortfall {
         guard maximum == 0 else { return [] }
         return lack("user.max_user_namespaces is 0", "Raise it with sysctl, and permanently in /etc/sysctl.d.")
     }
+
+    public static let ofTUNDevice = Shortfall(
+        .tunDevice, reason: "/dev/net/tun is missing",
+        remedy: "Run `modprobe tun` there. If it is a container, let its host pass that device in, and restart it. "
+            + "On Proxmox: `pct set ID --dev0 /dev/net/tun`.")
 
     public static let ofEgressRules = Shortfall(
         .egressRules, reason: "the kernel refuses the rules of x-egress, and tasks that state one do not start",

@@ -47,6 +47,20 @@ extension Advice {
 }
 
 extension ProblemSurvey {
+    /// The tasks that such a node has started while it was alone run on, so nothing else shows the fault.
+    func ofMissingTUNDevices() -> [Problem] {
+        guard nodes.count > 1 else { return [] }
+        return nodes.compactMap { node -> Problem? in
+            guard let shortfall = node.shortfalls.first(where: { $0.kind == .tunDevice }) else { return nil }
+            let name = tables.shownName(of: node.id)
+            var problem = Problem(
+                .tunMissing, node.spec.availability == .drain ? .warning : .failure, of: .node(node.id), name: name,
+                "Node \(name) cannot start containers in a cluster of several nodes", since: nil)
+            problem.details = [.open("\(shortfall.reason). \(shortfall.remedy)")]
+            return problem
+        }
+    }
+
     func ofBareMountPoints() -> [Problem] {
         var found: [ServiceID: Problem] = [:]
         for node in nodes {

@@ -10,7 +10,7 @@ package struct Problem: Hashable, Sendable {
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting, drainDelayed
         case deploymentFailed, sourceUnreachable
         case hostUnserved, routeFailing, portTaken
-        case subnetOverlap
+        case subnetOverlap, tunMissing
         case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
@@ -47,6 +47,7 @@ package struct Problem: Hashable, Sendable {
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
             case .dataLost: "data-lost"
+            case .tunMissing: "tun-missing"
             case .mountMissing: "mount-missing"
             case .condition(let kind): "node-\(kind)"
             }

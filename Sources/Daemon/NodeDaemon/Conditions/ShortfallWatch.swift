@@ -29,6 +29,7 @@ final class ShortfallWatch: Sendable {
             maximum: (try? File.readText("/proc/sys/user/max_user_namespaces")).flatMap { Int64($0.dropLast()) },
             nesting: OuterNamespace.current?.obstacle)
         if !Firewall.accepts(Shortfall.egressTrial) { found.append(.ofEgressRules) }
+        if !TAPDevice.isAvailable { found.append(.ofTUNDevice) }
         ofMachine.withLock { [found] in $0 = found }
     }
 
@@ -42,7 +43,7 @@ final class ShortfallWatch: Sendable {
                 let kinds = ofMachine.withLock { $0.map(\.kind) }
                 let mayChange =
                     kinds.contains(.egressRules) || kinds.contains(.userNamespace) && OuterNamespace.current == nil
-                if mayChange { await measureMachine(runtime) }
+                if mayChange || kinds.contains(.tunDevice) && TAPDevice.isAvailable { await measureMachine(runtime) }
                 survey.forgetFindings()
                 retryTime = Clock.now + Self.retryInterval
             }

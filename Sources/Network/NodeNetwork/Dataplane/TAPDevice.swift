@@ -5,7 +5,7 @@ public import Primitives
 
 /// Opening the TAP interfaces that a `Dataplane` serves.
 public enum TAPDevice {
-    static var isAvailable: Bool { (try? File.open("/dev/net/tun", O_RDWR).close()) != nil }
+    public static var isAvailable: Bool { (try? File.open("/dev/net/tun", O_RDWR).close()) != nil }
 
     /// Opens or creates an interface in the calling thread's network namespace, with the flags the data path needs.
     ///
