@@ -14,7 +14,7 @@ extension ImageCheck {
             (row.Stack, row.RunningDigest) = (image.service.spec.stack, image.record.image.digestPart)
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
             (row.AutoUpdate, row.TooManyTags) = (image.service.spec.labels[ImageUpdates.label], image.hasTooManyTags)
-            if image.newerDigest != nil || image.questions.isEmpty {
+            if image.newerDigest != nil || image.questions.isEmpty || image.hold == .unfinished {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.rawValue)
             }
             row.CanUpdate = image.newerDigest != nil && image.hold?.isFirm != true

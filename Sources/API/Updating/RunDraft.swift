@@ -150,7 +150,7 @@ struct RunDraft {
 
     /// Nil until the deployment has ended, and the services of its rollback are back.
     mutating func settle(_ id: DeploymentID) -> ImageUpdater.Step? {
-        let (new, status) = (run.image.withShortDigest, "See why: swarmctl stack status \(run.stack)")
+        let (new, status) = (run.image.withShortDigest, "swarmctl stack status --deployment \(id) \(run.stack)")
         guard let deployment = tables.deployments[id] else {
             return conclude(.failed, "The update of \(subject) to \(new) has ended, and its record is gone", [])
         }
@@ -168,8 +168,8 @@ struct RunDraft {
         let hasNewImage = group.contains { $0.record.image.digestPart == digest }
         if hasNewImage { moveBaseline(after: deployment) }
         let restore = "swarmctl stack restore \(run.stack) --at \(run.backup)"
-        var lines = run.backup.isEmpty ? [] : ["To return to the data from before the update: \(restore)"]
-        guard let cause = deployment.cause else { return conclude(.updated, "Updated \(subject) to \(new)", lines) }
+        var lines = run.backup.isEmpty ? [] : ["To give up all writes since the update, and get its backup: \(restore)"]
+        guard let cause = deployment.cause else { return conclude(.updated, "Updated \(subject) to \(new)", []) }
         var summary = "The update of \(subject) to \(new) has failed (\(cause.name))"
         if hasNewImage {
             summary += ", and the new image stays"
@@ -178,10 +178,10 @@ struct RunDraft {
         } else if group.contains(where: { tables.isFailing($0.service, at: now) }) {
             summary += ", and the former image does not run either"
         } else {
-            summary += ", and the former image runs"
+            (summary, lines) = (summary + ", and the former image runs", [])
         }
         if verdict == .untried { lines.append("The image has not started, so the next update tries it again.") }
-        return conclude(.failed, summary, [status] + lines)
+        return conclude(.failed, summary, ["See why: \(status)"] + lines)
     }
 
     private func verdict(after end: StoredDeployment, on digest: String) -> TrackedImage.Verdict {

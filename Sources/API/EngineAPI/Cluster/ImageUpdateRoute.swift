@@ -59,7 +59,7 @@ extension EngineAPI {
         }
         guard asks else { return ImageCheck(images, for: rights, in: tables) }
         if let stack, images.isEmpty {
-            throw Failure(.notFound, "stack \(stack) is not one that you can deploy, or is a preview")
+            throw Failure(.notFound, "stack \(stack) does not exist, is a preview, or is not yours")
         }
         guard let imageChecks else { throw Failure(.unimplemented, "this engine does not check images") }
         let answers = await imageChecks.answers(

@@ -57,7 +57,7 @@ struct StackUpdate: WaitingCommand {
         let failed = try await engine.deployments(ofStack: stack).filter { !known.contains($0.ID) && $0.Cause != nil }
         let left = rows.filter { $0.NewerDigest != nil || $0.Error != nil || $0.Skipped != nil }
         var lines = left.map { "\($0.Name) was not updated: \($0.Error ?? $0.SkippedBecause ?? "see the history")" }
-        lines += failed.flatMap { ["deployment \($0.ID) " + DeploymentText.state(of: $0)] + ($0.Log ?? []) }
+        for end in failed { lines += (end.Log ?? []) + ["\(DeploymentText.state(of: end)): \(end.Message ?? "")"] }
         if lines.isEmpty { return rows.map { "\($0.Name) has the newest \($0.Image)" }.forEach(Console.row) }
         throw CommandFailure(lines.joined(separator: "\n") + "\nSee: swarmctl status --since 1h", status: .notReached)
     }
@@ -69,7 +69,7 @@ extension ImageCheck {
         func short(_ digest: String?) -> String { String(digest?.split(separator: ":").last?.prefix(12) ?? "") }
         let outdated = Services.filter { $0.NewerDigest != nil || !$0.NewerImages.isEmpty }
         let unchecked = Services.filter { $0.NewerDigest == nil && $0.Skipped != nil }
-        var notes = unchecked.map { "\($0.Name) is not checked: \($0.SkippedBecause ?? "")." }
+        var notes = unchecked.map { "Updates skip \($0.Name): \($0.SkippedBecause ?? "")." }
         notes += Services.filter(\.TooManyTags).map { "\($0.Image) has too many tags to look for newer ones." }
         guard !outdated.isEmpty else {
             let isComplete = Services.allSatisfy { $0.Error == nil }
