@@ -70,6 +70,12 @@ extension HostReadings {
     var appArmorFindings: [Finding] {
         switch appArmor {
         case .usable: []
+        case .off where container != nil:
+            [
+                Finding(
+                    .apparmor, .note, "this container has no access to AppArmor: its containers get no profile",
+                    "Where several teams share the cluster, use a virtual machine.")
+            ]
         case .off:
             [
                 Finding(
