@@ -74,7 +74,13 @@ END
     does "the container stops again" lxc-stop -n node --kill
     sed -i /allow_nesting/d /var/lib/lxc/node/config
     start_container
-    refuses "check fails, and gives Proxmox's line" "--features nesting=1" inside swarmctl check
+    # It depends on the host's kernel whether LXC's profile then refuses the mounts of a container.
+    comes_true "the daemon answers" 300 inside swarmctl info
+    if inside swarmctl run --rm box:1 true; then
+        does "containers start, and check passes" inside swarmctl check
+    else
+        refuses "no container starts, and check gives Proxmox's line" "--features nesting=1" inside swarmctl check
+    fi
 }
 
 shop_in_lxc() {
