@@ -9,6 +9,7 @@ from typing import Any
 
 from harness import LabCase, Result, slow, wait_for
 from harness.distribution import CRASH, SERVE, Distribution
+from harness.forge import Repository
 from harness.guides import Command, follow, read_page
 from harness.load import Diary, visitors
 from harness.receiver import Receivers
@@ -129,6 +130,37 @@ class ImageUpdates(UpdateCase):
 
 
 @slow
+@slow
+class FailedImages(UpdateCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.forge = cls.start_forge()
+
+    def test_a_commit_keeps_the_running_image_and_a_user_is_warned(self) -> None:
+        repository = Repository(self.forge.folder / self.name)
+        web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF}
+        self.publish("one")
+        commit = repository.commit({"compose.yml": json.dumps({"services": {"web": web}})})
+        self.swarmctl("stack", "allow", self.name, "--port", self.port)
+        self.swarmctl("git", "follow", self.name, self.forge.url(self.name))
+        self.bed.await_source(self.name, "deployed", commit=commit)
+        self.publish(script=CRASH)
+        self.assertEqual(self.update(must_succeed=False).status, 2)
+        self.becomes(self.page, "one")
+
+        services = {"web": web | {"environment": ["COMMIT=second"]}}
+        commit = repository.commit({"compose.yml": json.dumps({"services": services})})
+        self.swarmctl("git", "sync", self.name)
+        self.bed.await_source(self.name, "deployed", commit=commit)
+        self.assertIn("second", self.swarmctl("exec", f"{self.name}_web.1", "env").text)
+        self.assertEqual(self.page(), "one")
+
+        self.swarmctl("git", "unfollow", self.name)
+        path = self.write("compose.yml", {"services": services})
+        self.assertIn("without a backup", self.swarmctl("stack", "deploy", "--detach", "-c", path, self.name).stderr)
+
+
 class RegularCheck(UpdateCase):
     def test_each_new_image_is_announced_once(self) -> None:
         def check() -> None:

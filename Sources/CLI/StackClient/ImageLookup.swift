@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 package import Deploying
 import DockerSchema
+import SourceSchema
 package import SwarmClient
 
 /// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query
@@ -153,9 +154,38 @@ extension StackDeployment {
         }
         if let warning = ImageLookup.warning(of: answers) { engine.output.warning(warning) }
         for case (let image, .found(let pinned)) in answers { pinnedImages[image] = pinned }
+        try await spareFailedImages(among: plan.services.filter(isDue))
         for index in plan.services.indices where isDue(plan.services[index]) {
             guard let image = pinnedImages[plan.services[index].spec.task.container.image] else { continue }
             plan.services[index].spec = plan.services[index].spec.running(image)
+        }
+    }
+
+    /// A commit keeps the running digest of a tag whose update has failed. A user is warned, and gets the new one.
+    private mutating func spareFailedImages(among services: [ServicePlan]) async throws {
+        var moved: [String: (tag: String, running: String, found: String)] = [:]
+        for spec in services.map(\.spec) {
+            let tag = spec.task.container.image
+            let existing = objects.services.first { $0.Spec.Name == spec.name }
+            guard let running = existing?.Spec.TaskTemplate?.ContainerSpec?.Image, let found = pinnedImages[tag]?.name,
+                running.hasPrefix(tag + "@"), running != found
+            else { continue }
+            moved[spec.name] = (tag, running, found)
+        }
+        if moved.isEmpty { return }
+        for row in try await engine.storedImageFindings(ofStack: plan.name) {
+            guard let (tag, running, found) = moved[row.Name],
+                row.Skipped == "database" || row.Skipped == "failed" && found == "\(tag)@\(row.NewerDigest ?? "")"
+            else { continue }
+            let failure = "an update of \(row.Name) to a newer \(tag) has failed"
+            if policy.origin == .user {
+                engine.output.warning(
+                    "\(failure), and this deployment takes that image without a backup. To keep the running one, "
+                        + "name its version in the file, or add `--resolve-image changed`")
+            } else {
+                pinnedImages[tag]?.name = running
+                say("Keeping the running image: \(failure)")
+            }
         }
     }
 }

@@ -10,6 +10,15 @@ extension EngineClient {
         }
     }
 
+    /// Empty for a daemon before 0.8.0, which updates no images.
+    func storedImageFindings(ofStack stack: String) async throws -> [ImageCheck.Service] {
+        do {
+            return try await get(["swarm", "outdated"], [("stack", stack)], as: ImageCheck.self).Services
+        } catch let failure as CommandFailure where failure.isUnknownRoute {
+            return []
+        }
+    }
+
     /// - Returns: the full names of the services.
     package func beginUpdate(ofStack name: String, services: [String]) async throws -> [String] {
         try await newer { try await post(["stacks", name, "update"], services.map { ("service", $0) }) }
