@@ -60,7 +60,8 @@ import Testing
 
     @Test mutating func `An image that no node could get is tried again`() throws {
         try world.add("web")
-        try publish("lost", seconds: 800)
+        try publish("lost")
+        for _ in 0..<20 where world.log.count < 2 { try world.pass(seconds: 60) }
         #expect(world.log.count > 1)
     }
 
