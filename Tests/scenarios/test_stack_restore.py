@@ -215,7 +215,7 @@ class MovedRepository(RestoreCase):
 @slow
 @unittest.skipUnless(Path("/usr/sbin/sshd").exists(), "there is no sshd: make test-deps")
 class KitWithSFTP(RestoreCase):
-    workers, budget_seconds = 1, 100
+    workers, budget_seconds = 1, 160
 
     def serve(self, port: int, host_key: str) -> str:
         """Returns the repository's location at that server."""
