@@ -4,7 +4,8 @@ small_machine() {
     local remedy=cgroup_enable=memory
     phase "a small machine"
     same "it has no memory controller" "" "$(grep -ow memory /sys/fs/cgroup/cgroup.controllers)"
-    does "the package is installed" apt-get install -y ./first.deb
+    # Emulated, apt needs many minutes for the checksums of the uncompressed package.
+    does "the package is installed" dpkg -i first.deb
     says "check names the remedy" $remedy "$(swarmctl check 2>&1)"
     says "so does init" $remedy "$(swarmctl init 2>&1)"
     does "an image" swarmctl image import image.tar box:1
