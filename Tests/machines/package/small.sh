@@ -30,6 +30,7 @@ with_memory_controller() {
     comes_true "the stack is there again" 300 has_begun 2
     comes_true "it answers again" 120 answers
     same "its limit counts" 1 "$(grep -rx --include memory.max 33554432 /sys/fs/cgroup 2>/dev/null | wc -l)"
+    # shellcheck disable=SC2016
     comes_true "the advice has ended" 60 sh -c 'said=$(swarmctl status --all 2>&1) && ! echo "$said" | grep cgroup_enable'
     # shellcheck disable=SC2034
     before=$(running)
