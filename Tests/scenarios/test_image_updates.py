@@ -142,7 +142,7 @@ class FailedImages(UpdateCase):
         web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF}
         self.publish("one")
         commit = repository.commit({"compose.yml": json.dumps({"services": {"web": web}})})
-        self.swarmctl("stack", "allow", self.name, "--port", self.port)
+        self.swarmctl("stack", "allow", self.name, "--port", self.port, "--image", self.image.removesuffix(":1.0"))
         self.swarmctl("git", "follow", self.name, self.forge.url(self.name))
         self.bed.await_source(self.name, "deployed", commit=commit)
         self.publish(script=CRASH)
