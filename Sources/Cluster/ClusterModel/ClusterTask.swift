@@ -317,8 +317,6 @@ public struct ContainerStatus: Hashable, Sendable {
     public var health: HealthState
     /// Nil if readiness is not probed: the container is not running, or takes traffic as soon as it runs.
     public var isReady: Bool?
-    /// The start time, set if the status timestamp is that of a later readiness change. Written by managers.
-    public var runningSince: Timestamp?
     /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
     public var exposedPort: UInt16 = 0
     public var findings: TaskFindings = []
@@ -326,6 +324,9 @@ public struct ContainerStatus: Hashable, Sendable {
     public var admittedAddresses: [String] = []
     /// The TCP ports at which clients reach the program, sorted. Updated while the task serves or awaits its first check.
     public var listeningPorts: [UInt16] = []
+    /// The start time, set if the status timestamp is that of a later readiness change. Written by managers. As the
+    /// last field, it leaves its padding to ``TaskStatus/isServing``.
+    public var runningSince: Timestamp?
 
     public init(
         containerID: String, pid: Int32 = 0, exitCode: Int32? = nil, health: HealthState = .none, isReady: Bool? = nil
