@@ -103,8 +103,7 @@ import Testing
         }
         try loader.addEnvironment(beside: "compose.yml")
         #expect(try loader.load(composeFiles([webFile("")])).warnings.isEmpty)
-        #expect(throws: ComposeError.self) {
-            try loader.load(composeFiles(["secrets: {s: {file: ./s}}"]))
-        }
+        let warnings = try loader.load(composeFiles(["secrets: {s: {file: ./s}}"])).warnings
+        #expect(warnings.map { "\($0)".contains("is a folder, so it is bound") } == [true])
     }
 }
