@@ -84,13 +84,26 @@ import Testing
             }
             for ports in ["8080", "8080,8080", "0,443", "30080,443"] { #expect(try await move(ports) == 400) }
             #expect(try await create(spec("proxy", [:], port: 80)))
-            #expect(try await !create(spec("web", ["swarm.http": "a.test"])))
             #expect(try await move("8080,443") == 200)
-            #expect(try await create(spec("web", ["swarm.http": "a.test,a.example.com"])))
-            #expect(try await !create(spec("other", [:], port: 8080)))
+            #expect(try await create(spec("web", ["swarm.http": "a.test"])))
             #expect(try await move("") == 409)
             let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
-            #expect(status.Settings.Ports == [8080, 443] && status.Routes.map(\.PublishedPort) == [nil, 8080])
+            #expect(status.Settings.Ports == [8080, 443] && status.Routes.map(\.PublishedPort) == [8080])
+        }
+    }
+
+    /// The leader refuses these conflicts, which the fake engine does not look for.
+    @Test func onlyTheDoorsPresentPortsConflictWithARoute() {
+        let task = TaskSpec(container: ContainerSpec(image: "web:1"))
+        let web = ServiceSpec(name: "web", labels: ["swarm.http": "a.test"], task: task)
+        for (port, doorPort): (UInt16, UInt16) in [(80, 80), (80, 8080), (8080, 8080), (8080, 80)] {
+            var other = ServiceSpec(name: "other", labels: [:], task: task)
+            other.ports = [PortConfig(targetPort: port, publishedPort: port)]
+            let conflicts = [
+                web.httpConflict(with: other, doorPorts: [doorPort, 443]),
+                other.httpConflict(with: web, doorPorts: [doorPort, 443]),
+            ]
+            #expect(conflicts.compactMap { $0 }.count == (port == doorPort ? 2 : 0))
         }
     }
 
