@@ -163,6 +163,7 @@ class Sidecars(SidecarCase):
         self.assertEqual(len({self.proc(self.task(key), "readlink", "ns/net") for key in ("vpn", "app")}), 1, printed)
 
 
+@slow
 class SidecarsAndNodes(SidecarCase):
     budget_seconds = 400
 
