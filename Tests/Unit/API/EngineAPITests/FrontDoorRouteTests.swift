@@ -95,7 +95,8 @@ import Testing
     /// The leader refuses these conflicts, which the fake engine does not look for.
     @Test func onlyTheDoorsPresentPortsConflictWithARoute() {
         let task = TaskSpec(container: ContainerSpec(image: "web:1"))
-        let web = ServiceSpec(name: "web", labels: ["swarm.http": "a.test"], task: task)
+        var web = ServiceSpec(name: "web", labels: ["swarm.http": "a.test"], task: task)
+        web.task.httpPorts = [80]
         for (port, doorPort): (UInt16, UInt16) in [(80, 80), (80, 8080), (8080, 8080), (8080, 80)] {
             var other = ServiceSpec(name: "other", labels: [:], task: task)
             other.ports = [PortConfig(targetPort: port, publishedPort: port)]
