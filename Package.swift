@@ -118,15 +118,19 @@ func folder(of target: String, in root: String = "Sources") -> String {
 }
 
 func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
-    .target(name: name, dependencies: dependencies, path: folder(of: name), swiftSettings: settings + [goal.setting])
+    // Unoptimized files repeat many helper functions. The linker drops those that have a section of their own.
+    let sections: [SwiftSetting] = goal == .none ? [.unsafeFlags(["-Xfrontend", "-function-sections"])] : []
+    return .target(
+        name: name, dependencies: dependencies, path: folder(of: name),
+        swiftSettings: settings + [goal.setting] + sections)
 }
 
-/// - Parameter exportsSymbols: whether the stripped program keeps the names that its backtraces show.
+/// - Parameter exports: a script in `StaticLibraries` that limits the names which the stripped program keeps for backtraces.
 func program(
-    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exportsSymbols: Bool = true
+    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exports: String? = nil
 ) -> Target {
-    let script = Context.packageDirectory + "/Sources/Base/StaticLibraries/no-exports.map"
-    let hiding = exportsSymbols ? [] : ["-Xlinker", "--version-script=" + script]
+    let scripts = Context.packageDirectory + "/Sources/Base/StaticLibraries/"
+    let hiding = exports.map { ["-Xlinker", "--version-script=" + scripts + $0] } ?? []
     return .executableTarget(
         name: name, dependencies: dependencies, path: folder(of: name),
         swiftSettings: settings + (linking == .shared ? [] : [.unsafeFlags(linking.flags)]),
@@ -474,7 +478,7 @@ let shells: [Target] = [
         "RootCommand",
         ["Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Dashboard", "DockerMigration", argumentParser],
         for: .none),
-    program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exportsSymbols: false),
+    program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exports: "no-exports.map"),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",
@@ -508,7 +512,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ClusterWire", "EngineAPI", "NodeNetwork", "NodeDaemon",
             "COlderGlibc", logging, argumentParser,
-        ], linking: .staticSwift),
+        ], linking: .staticSwift, exports: "daemon-exports.map"),
     program("container-init", ["ContainerInit"], linking: .staticExecutable),
     program(
         "snapshot-bench",
