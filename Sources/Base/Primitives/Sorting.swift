@@ -1,6 +1,6 @@
-// The compiler copies the standard sort, 3 KB of code, for each element type and comparison. Without such a copy, as in
-// the modules that `Package.swift` calls cold, it is up to 80 times slower. So these methods hide the standard library's
-// in each file that imports this module, and share one sort of indexes. They are stable, too.
+// The compiler copies the standard sort, 3 KB of code, for each element type and comparison, and a thousand such copies
+// take minutes to compile. So these methods hide the standard library's in each file that imports this module, and
+// share one sort of indexes. They are stable, too.
 //
 // `sort` remains the standard one, for hot code that sorts many small elements.
 extension Sequence {
