@@ -13,7 +13,7 @@ extension ImageCheck {
             var row = ImageCheck.Service(Name: image.name, Image: image.tag)
             (row.Stack, row.RunningDigest) = (image.service.spec.stack, image.record.image.digestPart)
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
-            (row.AutoUpdate, row.TooManyTags) = (image.service.spec.labels[ImageUpdates.label], image.hasTooManyTags)
+            (row.AutoUpdate, row.TooManyTags) = (image.service.spec.updateSchedule?.text, image.hasTooManyTags)
             if image.newerDigest != nil || image.questions.isEmpty || image.hold == .unfinished {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.rawValue)
             }

@@ -15,6 +15,7 @@ enum ImageHold: String, Sendable {
     case failed = "the update to this image has failed"
     case left = "it had this image before, and was taken to another"
     case database = "an earlier update of this database has failed"
+    case schedule = "its label swarm.auto-update is not a valid schedule"
 
     /// Whether it also holds for a service that a user names.
     var isFirm: Bool { [.built, .unresolved, .pinned, .stackless, .stopped].contains(self) }
@@ -87,7 +88,10 @@ public struct WatchedImage: Sendable {
     public var newerImages: [String] { record.newerTags.map { "\(Self.split(tag).repository):\($0)" } }
 
     /// Why a scheduled update skips the service; nil if it takes a newer digest.
-    var hold: ImageHold? { firstHold ?? digestHold }
+    var hold: ImageHold? {
+        let isUnreadable = service.spec.labels[ImageUpdates.label] != nil && service.spec.updateSchedule == nil
+        return firstHold ?? digestHold ?? (isUnreadable ? .schedule : nil)
+    }
 
     /// A database whose tag has moved to a version that cannot read its files would fail with each rebuild of that.
     var digestHold: ImageHold? {

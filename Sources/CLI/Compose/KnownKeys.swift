@@ -182,7 +182,7 @@ extension Diagnostics {
     /// Warns about keys of a service that would pass as the user's own extensions, but are misspelt or below `deploy`.
     mutating func misspeltExtensions(of service: Field) throws(ComposeError) {
         let members = try service.members() + ((try? service["deploy"]?.members()) ?? [])
-        let fields = members.filter { $0.key.hasPrefix("x-") }
+        let fields = members.filter { $0.key.hasPrefix("x-") && $0.key != StackReader.autoUpdateKey }
         guard !fields.isEmpty else { return }
         let missing = KnownKeys.extensions.filter { service[$0] == nil }
         for field in fields {

@@ -7,9 +7,20 @@ extension StackReader {
 
     mutating func scheduleUpdates(of services: inout [ServicePlan], in root: Field) {
         let common = root.written(Self.autoUpdateKey).flatMap { updateSchedule($0) }
+        if let field = root["services"]?.written(Self.autoUpdateKey), field.element.text != nil {
+            warnMisplaced(field, "is ignored: it belongs at the file's top, or directly below a service")
+        }
         for index in services.indices {
-            let own = root["services"]?[services[index].key]?.written(Self.autoUpdateKey)
+            let service = root["services"]?[services[index].key]
+            let own = service?.written(Self.autoUpdateKey)
             var schedule = services[index].spec.labels[ImageUpdates.label] ?? common
+            for place in [service?["deploy"], service?["deploy"]?["update_config"]] {
+                guard let field = place?.written(Self.autoUpdateKey) else { continue }
+                // A service must not be updated against its file's evident wish.
+                let declines = own == nil && Scalars.bool(field.element.text ?? "") == false
+                if declines { schedule = nil }
+                warnMisplaced(field, (declines ? "applies, but" : "is ignored:") + " it belongs directly below the service")
+            }
             if let own { schedule = updateSchedule(own) }
             guard let schedule else { continue }
             if services[index].build == nil {
@@ -18,6 +29,11 @@ extension StackReader {
                 diagnostics.warn("\(own.path) is ignored: the service's image is built", at: own.keyPlace, cause: .hint)
             }
         }
+    }
+
+    /// Unlike ``Diagnostics/misspelt(_:advice:cause:)``, it lets the edition accept the file, as earlier releases did.
+    private mutating func warnMisplaced(_ field: Field, _ text: String) {
+        diagnostics.warn("\(field.path) \(text)", at: field.keyPlace, cause: .hint)
     }
 
     /// Nil for `false`. Other values are only a hint, since a file may have had the key for another tool.

@@ -168,6 +168,18 @@ import Testing
         #expect(world.log.isEmpty && world.asked.allSatisfy { $0.image == Self.web })
     }
 
+    @Test mutating func `A label that is no schedule is not shown as one`() throws {
+        try world.add("bad", schedule: "0 4 * *")
+        try world.add("good", schedule: "0 4 * * 0")
+        world.digests[Self.web] = "two"
+        try world.change { try $0.imageUpdates.setCheck("daily") }
+        try world.pass(seconds: 2)
+        let images = WatchedImage.all(in: world.tables) { _ in true }
+        let rows = ImageCheck(images, for: .administrator, in: world.tables).Services
+        #expect(rows.map(\.AutoUpdate) == [nil, "0 4 * * 0"])
+        #expect(rows.map(\.Skipped) == ["schedule", nil] && rows.map(\.CanUpdate) == [true, true])
+    }
+
     @Test mutating func `A registry that limits requests delays the update`() throws {
         try world.add("web")
         world.outage = .unavailable("too many requests", retryAfter: .seconds(900))

@@ -25,4 +25,27 @@ import Testing
         #expect(plan.services.map { $0.spec.labels[ImageUpdates.label] } == [nil])
         #expect(plan.warnings.contains { $0.description.contains("services.a.x-auto-update is ignored: ") })
     }
+
+    @Test func `A misplaced key is named, and its false holds`() throws {
+        let plan = try load(
+            """
+            x-swarm-edition: 2027
+            x-auto-update: "@weekly"
+            services:
+              x-auto-update: "@hourly"
+              a: {image: web, deploy: {update_config: {x-auto-update: false}}}
+              b: {image: web, deploy: {x-auto-update: false}}
+              c: {image: web, deploy: {update_config: {x-auto-update: "@daily"}}}
+            """)
+        #expect(plan.services.map { $0.spec.labels[ImageUpdates.label] } == [nil, nil, "@weekly"])
+        let named = plan.warnings.map(\.description).filter { $0.contains("x-auto-update") }
+        let place = "it belongs directly below the service"
+        let expected: Set<String> = [
+            "compose.yml:4: services.x-auto-update is ignored: it belongs at the file's top, or directly below a service",
+            "compose.yml:5: services.a.deploy.update_config.x-auto-update applies, but \(place)",
+            "compose.yml:6: services.b.deploy.x-auto-update applies, but \(place)",
+            "compose.yml:7: services.c.deploy.update_config.x-auto-update is ignored: \(place)",
+        ]
+        #expect(Set(named) == expected)
+    }
 }
