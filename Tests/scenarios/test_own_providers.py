@@ -121,7 +121,7 @@ class OwnProviders(ProviderCase):
 
 @slow
 class ProviderFaults(ProviderCase):
-    budget_seconds = 90
+    workers, budget_seconds = 1, 90
 
     @needs_mail
     def test_a_mail_server_is_checked_before_it_gets_the_password(self) -> None:
@@ -157,14 +157,22 @@ class ProviderFaults(ProviderCase):
         site = WEB | {"deploy": QUICK, "x-http": routes}
         self.deploy({"services": {"web": site}, "secrets": {"tls": {"external": True}}})
         self.swarmctl("run", "-d", "--name", "rival", "-p", "8080:80", IMAGE, "sleep", "1000")
-        self.swarmctl("http", "set", "--ports", "8080,443")
+        self.fails_with("port 8080 is in use by container rival", self.swarmctl, "http", "set", "--ports", "8080,443")
+        self.fails_with("in use by the cluster's nodes", self.swarmctl, "http", "set", "--ports", "2377,443")
+        self.assertIn("http://a.test ", self.swarmctl("http", "ls").text)
+        # The other manager does not know this node's ports.
+        self.swarmctl("node", "promote", "n2")
+        eventually(lambda: self.swarmctl("http", "ls", node="n2"))
+        self.assertIn("http ls", self.swarmctl("http", "set", "--ports", "8080,443", node="n2").stderr)
         eventually(lambda: self.assertRegex(self.swarmctl("http", "ls").stderr, "stays at .*rival publishes port 8080"))
         self.assertEqual(self.visit("http://a.test/"), "hello")
         on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
         listen = "import socket, sys; port = socket.create_server(('', 8443)); print(flush=True); sys.stdin.read()"
         other = self.spawn([*on_node, PYTHON, "-c", listen])
         other.stdout.readline()
-        self.swarmctl("http", "set", "--ports", "80,8443")
+        self.fails_with("port 8443 is in use by python3", self.swarmctl, "http", "set", "--ports", "80,8443")
+        self.swarmctl("http", "set", "--ports", "80,8443", node="n2")
+        self.swarmctl("node", "demote", "n2")
         fault = "stays at ports 80 and 443: port 8443 is in use by python3"
         eventually(lambda: self.assertIn(fault, self.swarmctl("http", "ls").stderr))
         self.assertEqual(self.visit("http://e.test/"), "https://e.test/")

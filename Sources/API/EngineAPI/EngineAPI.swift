@@ -70,6 +70,8 @@ public struct EngineAPI: Sendable {
     public var tryDNSProvider: @Sendable (ACMESettings) async throws -> Void = { _ in
         throw Failure(.unavailable, "this engine reaches no DNS provider")
     }
+    /// Names the program or container that would keep the front door from a TCP port of this node.
+    public var doorRival: @Sendable (UInt16) async -> String? = { _ in nil }
     /// Admits nobody until the daemon has called `admitUsers`.
     var users = UserGate(applied: { nil }, now: { .zero })
 

@@ -114,6 +114,7 @@ public actor Daemon {
             })
         api.imageChecks = imageChecker
         api.tryDNSProvider = { try await $0.tryDNSProvider() }
+        api.doorRival = { [machine] in await machine.doorRival(at: $0) }
         let saver = stateSaver
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in

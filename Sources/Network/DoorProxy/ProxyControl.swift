@@ -43,6 +43,7 @@ package final class ProxyControl: Sendable {
         return status
     }
     package var abandonedRequests: [String: UInt64] { routeHealth.withLock { $0.abandoned } }
+    package var heldPorts: [UInt16] { process.isStarted ? process.ports : [] }
     package var health: ProcessHealth { latestHealth.withLock { $0 } }
 
     /// - Parameter portOwner: names the process that listens on a TCP port of the host.

@@ -43,12 +43,7 @@ extension NodeNetwork {
         let wish = ProxyControl.Wish { () throws(Failure) in
             var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
             if plan == nil { return nil }
-            let ports = part.door?.settings.hostPorts ?? FrontDoor.ports
-            for local in tasks.values.sorted(by: { $0.task.id < $1.task.id }) {
-                for port in local.task.ports where port.protocol == .tcp && ports.contains(port.publishedPort) {
-                    plan?.portRivals[port.publishedPort] = local.title
-                }
-            }
+            for port in part.door?.settings.hostPorts ?? FrontDoor.ports { plan?.portRivals[port] = publisher(of: port) }
             return plan
         }
         guard proxy.set(wish, isRepair: isRepair) else { return }
@@ -64,6 +59,17 @@ extension NodeNetwork {
         }
         for await _ in ends {}
         timer.cancel()
+    }
+
+    /// A published port has a forwarding rule, and may have no socket.
+    private func publisher(of port: UInt16) -> String? {
+        tasks.values.filter { $0.task.ports.contains { $0.protocol == .tcp && $0.publishedPort == port } }
+            .max { $0.task.id < $1.task.id }?.title
+    }
+
+    /// Names the container or program that has a TCP port; nil if it is free, or the front door's own.
+    public func doorRival(at port: UInt16) -> String? {
+        proxy.heldPorts.contains(port) ? nil : publisher(of: port) ?? PortOwner.of(port)
     }
 
     /// Empty unless this is a serving entry node.

@@ -162,6 +162,9 @@ struct HTTPSet: EngineCommand {
         }
         try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath, [], request) }
         Console.line("Changed the front door's settings")
+        if ports != nil, try await engine.doorReport().status.Nodes.count > 1 {
+            Console.error("A node on which a new port is taken stays at its old ones: `swarmctl http ls` names it.")
+        }
     }
 
     func request(contents: (String) throws -> String) throws -> Docker.HTTPSettings {

@@ -321,6 +321,7 @@ final class Machine: NodePort {
 
     var containerCounts: RuntimeMetrics { runtime.figures }
     func networkCounters() async throws -> NetworkCounters { try await network.counters() }
+    func doorRival(at port: UInt16) async -> String? { await network.doorRival(at: port) }
     func responses() async -> [ResponseCounts] { await network.responses() }
     func writeResponses(to exposition: inout Exposition) async { await network.writeResponses(to: &exposition) }
 

@@ -83,6 +83,7 @@ import Testing
                 try await client.send("POST", "/services/create", service).status == 201
             }
             for ports in ["8080", "8080,8080", "0,443", "30080,443"] { #expect(try await move(ports) == 400) }
+            #expect(try await move("2377,443") == 409)
             #expect(try await create(spec("proxy", [:], port: 80)))
             #expect(try await move("8080,443") == 200)
             #expect(try await create(spec("web", ["swarm.http": "a.test"])))

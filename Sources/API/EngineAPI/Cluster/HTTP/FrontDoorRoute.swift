@@ -46,6 +46,7 @@ enum FrontDoorRoute: SubjectRoute {
             return Reply.empty()
         }
         let request = try await exchange.body(Docker.HTTPSettings.self).value
+        if request.Ports != nil { try await Self.tryPorts(after: request, by: api) }
         if request.DNSProvider != nil || request.DNSZone != nil || request.DNSCredentials != nil {
             try await Self.tryProvider(after: request, by: api)
         }
@@ -54,6 +55,19 @@ enum FrontDoorRoute: SubjectRoute {
             return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: true)]
         }
         return Reply.empty()
+    }
+
+    /// Asks only this node. Another one keeps its old ports while a new one is taken, and reports that as its fault.
+    private static func tryPorts(after request: Docker.HTTPSettings, by api: EngineAPI) async throws {
+        let tables = try await api.managerTables()
+        let agentPorts = Set(tables.nodes.sorted.map { $0.description?.agentPort ?? Node.usualPort })
+        for port in try cluster(after: request, in: tables).frontDoor.hostPorts {
+            // Without routes the door is closed, and its default can be restored beside another proxy.
+            if tables.routedServices.isEmpty, FrontDoor.ports.contains(port) { continue }
+            let rival = agentPorts.contains(port) ? "the cluster's nodes" : await api.doorRival(port)
+            guard let rival else { continue }
+            throw Failure(.alreadyExists, "nothing was changed, because port \(port) is in use by \(rival): choose another")
+        }
     }
 
     private static func tryProvider(after request: Docker.HTTPSettings, by api: EngineAPI) async throws {
