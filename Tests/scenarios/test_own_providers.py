@@ -191,6 +191,17 @@ class ProviderFaults(ProviderCase):
         findings = self.on("n1", self.lab.swarmctl, "check", must_succeed=False).stdout
         self.assertEqual(("port 8443/tcp" in findings, "port 443/tcp" in findings), (True, False))
 
+    def test_status_names_https_at_a_plain_port(self) -> None:
+        route = {"host": "f.test", "port": 80, "protocol": "https"}
+        self.deploy({"services": {"web": WEB | {"deploy": QUICK, "x-http": route}}})
+        self.addCleanup(self.swarmctl, "stack", "rm", self.name)
+
+        def is_named() -> None:
+            self.assertIn("503", self.visit("http://f.test/"))
+            self.assertIn("if its port speaks plain HTTP", self.swarmctl("status", must_succeed=False).output)
+
+        eventually(is_named)
+
     def test_a_tunnel_on_the_node_names_the_visitor(self) -> None:
         route = {"host": "shop.example.com", "port": 80, "certificate": "none", "allow": "192.0.2.7"}
         self.deploy({"services": {"web": WEB | {"deploy": QUICK, "x-http": route}}})

@@ -97,6 +97,11 @@ extension ProblemSurvey {
         problem.details = [
             .open("measured on \(places); \(RouteFault.recoveryAnswers) good answers in a row end this problem")
         ]
+        // A failed handshake counts as a request without an answer.
+        if first.isSilent, routes.contains(where: \.usesTLS) {
+            let text = "the route has `protocol: https`: if its port speaks plain HTTP, remove that or name the TLS port"
+            problem.details.insert(.open(text), at: 0)
+        }
         problem.task = tables.tasks(of: service.id, desiring: .running).filter(\.status.isServing).map(\.id).min()
         problem.remedies = [service.logRemedy]
         return problem

@@ -89,6 +89,19 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
     }
 
+    @Test(arguments: [("https", true, true), ("https", false, false), ("http", true, false)])
+    func `A silent route names its protocol`(word: String, isSilent: Bool, isNamed: Bool) throws {
+        var scene = ProblemScene()
+        scene.service.spec.labels.merge(["swarm.http": "a.test", "swarm.http.protocol": word]) { $1 }
+        let route = try #require(scene.service.spec.httpRoutes.first)
+        scene.nodes[0].description?.frontDoor.failingRoutes = [
+            RouteFault(service: "web", route: UInt64(route.number), since: ProblemScene.time(1), isSilent: isSilent)
+        ]
+        let problems = scene.list(at: 5).flatMap { [$0] + $0.Consequences }
+        let failing = try #require(problems.first { $0.Kind == "route-failing" })
+        #expect(failing.Details.contains { $0.contains("`protocol: https`") } == isNamed)
+    }
+
     @Test func `A drain is a problem while it waits for an absent member`() {
         var scene = ProblemScene()
         scene.next(.running, at: 0)
