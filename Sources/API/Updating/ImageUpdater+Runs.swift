@@ -12,7 +12,7 @@ extension ImageUpdater {
         var draft = RunDraft(run: run, write: Write(cluster: cluster), tables: tables, now: now)
         if let id = run.deployment {
             if savedFor?.run == run.number { savedFor = nil }
-            return draft.settle(id)
+            return draft.settle(id, failedPulls)
         }
         var images = run.images(in: tables)
         if images.contains(where: { lacksAnswer($0, for: run, now: now) }) { return inquiry(tables, now: now) }

@@ -20,6 +20,20 @@ public struct ImageNotice: Hashable, Sendable {
     public var lines: [String] = []
 }
 
+/// The latest jobs whose node could not pull their image. A failed hook's job is removed at once, with its tasks.
+public struct FailedPulls: Sendable {
+    private(set) var jobs: [ServiceID] = []
+
+    public init() {}
+
+    public mutating func observe(_ changes: [StateChange]) {
+        for case .task(let task)? in changes.lazy.map(\.after) where task.isOfJob {
+            guard task.status.cause == .imageUnavailable, !jobs.contains(task.serviceID) else { continue }
+            jobs = jobs.suffix(ImageUpdateLimits.rememberedPulls - 1) + [task.serviceID]
+        }
+    }
+}
+
 /// Decides when the leader checks images, and which it skips, saves the data for, and deploys.
 ///
 /// Each decision is one transaction, together with its message. The machine itself holds only answers and finished
@@ -66,6 +80,8 @@ public struct ImageUpdater: Sendable {
     /// The backups for the next deployment, and the run and image that it is for.
     var saved: [(node: NodeID, name: String, result: Result<String, Failure>)] = []
     var savedFor: (run: UInt64, image: String)?
+    /// The shell sets it before each step. A new leader lacks it, and takes a failed hook for one that has run.
+    public var failedPulls = FailedPulls()
 
     public init() {}
 

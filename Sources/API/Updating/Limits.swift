@@ -16,6 +16,7 @@ public enum ImageUpdateLimits {
     /// Other runs wait for a deployment until it has this age.
     static let exclusiveTime = Duration.seconds(900)
     static let deploymentTimeout = Duration.seconds(900)
+    static let rememberedPulls = 100
 
     /// Together, these keep the cluster's object within a transaction.
     static let trackedImages = 500

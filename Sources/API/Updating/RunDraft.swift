@@ -149,7 +149,7 @@ struct RunDraft {
     }
 
     /// Nil until the deployment has ended, and the services of its rollback are back.
-    mutating func settle(_ id: DeploymentID) -> ImageUpdater.Step? {
+    mutating func settle(_ id: DeploymentID, _ pulls: FailedPulls) -> ImageUpdater.Step? {
         let (new, status) = (run.image.withShortDigest, "swarmctl stack status --deployment \(id) \(run.stack)")
         guard let deployment = tables.deployments[id] else {
             return conclude(.failed, "The update of \(subject) to \(new) has ended, and its record is gone", [])
@@ -159,7 +159,8 @@ struct RunDraft {
         else { return nil }
         var group = run.updating.compactMap(tables.service(named:)).compactMap { WatchedImage($0, in: tables) }
         let digest = run.image.digestPart ?? ""
-        let verdict = verdict(after: deployment, on: digest)
+        let isUnpulled = deployment.events.contains { $0.kind == .hookFailed && $0.service.map(pulls.jobs.contains) == true }
+        let verdict = isUnpulled ? .untried : verdict(after: deployment, on: digest)
         for index in group.indices where group[index].record.image.digestPart != digest {
             group[index].record.digest = digest
             if verdict != .open { (group[index].record.judged, group[index].record.verdict) = (digest, verdict) }

@@ -7,18 +7,27 @@ import Logging
 import ManagerNode
 import Primitives
 import Problems
+import Synchronization
 import Updating
 
 /// Checks and updates images while this manager leads. The shell of ``ImageUpdater``.
-struct ImageUpdateKeeper: Sendable {
+final class ImageUpdateKeeper: Sendable {
     private static let pollInterval = Duration.seconds(2)
     private static let retryInterval = Duration.seconds(10)
 
-    let manager: Manager
-    let daemon: Daemon
+    private let manager: Manager
+    private let daemon: Daemon
+    private let failedPulls = Mutex(FailedPulls())
+
+    init(manager: Manager, daemon: Daemon) { (self.manager, self.daemon) = (manager, daemon) }
 
     /// Runs until cancelled.
     func run() async {
+        await manager.observingAsLeader(
+            { changes, _ in self.failedPulls.withLock { $0.observe(changes) } }, during: { await self.poll() })
+    }
+
+    private func poll() async {
         var random = SeededRandom(seed: .random(in: 0 ... .max))
         var machine = ImageUpdater()
         while true {
@@ -41,6 +50,7 @@ struct ImageUpdateKeeper: Sendable {
     /// - Returns: whether there was something to do.
     private func advance(_ machine: inout ImageUpdater, _ random: inout SeededRandom) async throws -> Bool {
         let tables = try await manager.freshTables()
+        machine.failedPulls = failedPulls.withLock { $0 }
         switch machine.step(tables, now: Clock.wallTime, random: &random) {
         case .wait: return false
         case .ask(let inquiry):
@@ -65,7 +75,7 @@ struct ImageUpdateKeeper: Sendable {
 
     private func backUp(_ save: ImageUpdater.Save, _ machine: inout ImageUpdater) async throws {
         let line = try await withThrowingTaskGroup(of: Docker.BackupLine.self) { group in
-            group.addTask { try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in } }
+            group.addTask { [daemon] in try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in } }
             group.addTask {
                 try await Task.sleep(for: ImageUpdateLimits.runTime)
                 throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")

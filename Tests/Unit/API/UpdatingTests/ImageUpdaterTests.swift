@@ -88,7 +88,7 @@ import Testing
         #expect(world.log.isEmpty && world.tables.history.count == 2)
     }
 
-    @Test mutating func `The stored hook runs on the new image, and its failure changes nothing`() throws {
+    private mutating func addServiceWithHook() throws -> ServiceProcedure {
         try world.add("web")
         var procedure = ServiceProcedure(service: "shop_web")
         procedure.hook = ServiceProcedure.Hook()
@@ -96,6 +96,18 @@ import Testing
         var history = RevisionHistory(ofStack: "shop", in: world.tables, now: world.now)
         history.keep([procedure])
         try world.apply(history.changes(in: world.tables) { RevisionID(value: 77) })
+        return procedure
+    }
+
+    @Test mutating func `An image that the hook could not pull is tried again`() throws {
+        _ = try addServiceWithHook()
+        try publish("lost", seconds: 200)
+        #expect(world.log.count > 1 && world.hold("shop_web") == nil && world.running("shop_web") == "one")
+        #expect(world.notices.first?.lines.last?.hasSuffix("tries it again.") == true)
+    }
+
+    @Test mutating func `The stored hook runs on the new image, and its failure changes nothing`() throws {
+        let procedure = try addServiceWithHook()
         try publish("bad")
         #expect(world.tables.deployments(ofStack: "shop").map(\.changes) == [[]] && world.hold("shop_web") == .failed)
         try publish("two")

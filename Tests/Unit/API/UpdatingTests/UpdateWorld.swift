@@ -57,7 +57,8 @@ struct UpdateWorld {
     }
 
     mutating func apply(_ changes: [Change]) throws {
-        _ = try tables.apply(Transaction(changes, time: now), at: tables.index + 1).get()
+        let applied = try tables.apply(Transaction(changes, time: now), at: tables.index + 1).get()
+        updater.failedPulls.observe(applied)
     }
 
     mutating func change(_ edit: (inout Cluster) throws -> Void) throws {
@@ -185,6 +186,7 @@ struct UpdateWorld {
                 status = TaskStatus(state: .shutdown, timestamp: now)
             } else if task.spec.container.image.contains("sha256:lost") {
                 status = TaskStatus(state: .rejected, timestamp: now, error: "cannot pull the image")
+                status.cause = .imageUnavailable
             } else if task.desiredState < .running {
                 status = TaskStatus(state: .ready, timestamp: now)
             } else if task.spec.container.image.contains("sha256:bad") {
