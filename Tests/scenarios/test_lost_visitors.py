@@ -53,7 +53,7 @@ class Visited(Site):
     def is_held(self, old: Keys, new: Keys, words: str) -> None:
         result = self.update(old, new, has_edition=True)
         self.assertEqual((result.status, self.answers), (2, {"200 1"}), result.output)
-        self.assertRegex(result.stderr, f"previous version served .*{words}.*x-readiness")
+        self.assertRegex(result.stderr, f"previous version served .*{words}.*x-readiness: {{tcp: 8000}}")
 
     def is_green(self, old: Keys, new: Keys, has_edition: bool = True, **keys: object) -> None:
         result = self.update(old, new, has_edition, **keys)
@@ -67,7 +67,7 @@ class LostVisitors(Visited):
         self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host")
 
     def test_refusal_at_a_port_fails_with_the_edition(self) -> None:
-        self.is_held({}, {"ADMITS": "host == 'localhost'"}, "ALLOWED_HOSTS")
+        self.is_held({"ALLOWED_HOSTS": self.host}, {"ALLOWED_HOSTS": "", "ADMITS": "False"}, "ALLOWED_HOSTS")
 
     def test_site_that_admits_only_its_own_name(self) -> None:
         self.is_green(*[{"ADMITS": "host == 'shop.test'"}] * 2)
@@ -120,8 +120,11 @@ def hosts(names: str, code: str = "") -> Keys:
     return {"ALLOWED_HOSTS": names, "AT_START": f"ALLOWED_HOSTS = os.environ['ALLOWED_HOSTS'].split(','); {code}"}
 
 
-@slow
-class DjangoAtAPort(Visited, Cell):
+def in_code(name: str, code: str = "") -> Keys:
+    return {"AT_START": f"ALLOWED_HOSTS = ['{name}']; {code}"}
+
+
+class DjangoSite(Visited, Cell):
     budget_seconds = 400
 
     def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
@@ -130,11 +133,21 @@ class DjangoAtAPort(Visited, Cell):
         file = super().file(web | {"command": "shop:app"} | keys, has_edition, **others)
         return file | {"configs": {"shop.py": {"content": DJANGO_APP}}}
 
+
+@slow
+class DjangoAtAPort(DjangoSite):
     def test_misspelt_name_is_named(self) -> None:
         self.is_named(hosts("localhost,shop.test"), hosts("localhost,shpo.test"), "ALLOWED_HOSTS", "refused-host")
 
-    def test_misspelt_name_is_held(self) -> None:
-        self.is_held(hosts("shop.test"), hosts("shpo.test"), "ALLOWED_HOSTS")
+    def test_misspelt_name_looks_like_a_move(self) -> None:
+        self.is_named(hosts("shop.test"), hosts("shpo.test"), "ALLOWED_HOSTS", "refused-host", has_edition=True)
+
+    def test_space_in_the_list_is_held(self) -> None:
+        self.is_held(hosts("shop.test"), hosts("new.test, shop.test"), "ALLOWED_HOSTS")
+
+    def test_stored_name_is_held(self) -> None:
+        self.swarmctl("stack", "env", "set", self.name, "HOSTS=shop.test")
+        self.is_held(hosts("${HOSTS}"), hosts("${HOSTS}", "ALLOWED_HOSTS = ['localhost']"), "ALLOWED_HOSTS")
 
     def test_lost_variable_is_held(self) -> None:
         self.is_held(hosts("*"), hosts(""), "ALLOWED_HOSTS")
@@ -143,7 +156,7 @@ class DjangoAtAPort(Visited, Cell):
         self.is_named(hosts("*"), hosts("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER", "redirect-loop")
 
     def test_redirect_to_itself_is_held(self) -> None:
-        self.is_held(hosts("shop.test"), hosts("shop.test", TO_HTTPS), "SECURE_PROXY_SSL_HEADER")
+        self.is_held(in_code("*"), in_code("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER")
 
     def test_first_list_of_names_deploys_with_a_warning(self) -> None:
         self.is_named(hosts("*"), hosts("shop.test"), "ALLOWED_HOSTS", "refused-host", has_edition=True)
@@ -159,5 +172,32 @@ class DjangoAtAPort(Visited, Cell):
         trust = "SECURE_PROXY_SSL_HEADER = ('HTTP_X_FORWARDED_PROTO', 'https')"
         self.is_green(hosts("shop.test"), hosts("shop.test", f"{TO_HTTPS}; {trust}"))
 
-    def test_intended_move(self) -> None:
-        self.is_green(hosts("shop.test"), hosts("new.test"), **{"x-readiness": {"tcp": 8000}})
+
+@slow
+class GoodUpdatesAtAPort(DjangoSite):
+    """Updates with the edition that refuse a former name on purpose. They pass on the programs of 0.7.0 too."""
+
+    def moves(self, old: Keys, new: Keys, way_out: Keys | None = None) -> None:
+        self.deploy(self.file(variables(RELEASE="1", **old), has_edition=True))
+        keys = variables(**new)
+        result = self.deploy(self.file(keys, has_edition=True), must_succeed=way_out is None, seconds=240)
+        print(f"{self._testMethodName}: exit code {result.status}")
+        if way_out and result.status != 0:
+            self.assertIn("set x-readiness: {tcp: 8000}", result.stderr)
+            self.deploy(self.file(keys | way_out, has_edition=True))
+        self.becomes(self.visit, "200 2")
+
+    def test_first_name_in_the_code(self) -> None:
+        self.moves(in_code("*"), in_code("shop.test"))
+
+    def test_variable_gives_way_to_the_code(self) -> None:
+        self.moves(hosts("*"), in_code("shop.test"))
+
+    def test_first_name_after_localhost(self) -> None:
+        self.moves(hosts("localhost"), hosts("shop.test"))
+
+    def test_corrected_name(self) -> None:
+        self.moves(hosts("shpo.test"), hosts("shop.test"))
+
+    def test_move_into_the_code_that_looks_like_a_lost_variable(self) -> None:
+        self.moves(hosts("old.test"), in_code("shop.test"), way_out={"x-readiness": {"tcp": 8000}})

@@ -5,11 +5,15 @@ import Primitives
 ///
 /// It covers the tasks without a ``FirstAnswer`` or a readiness probe. The host name of a published port's visitors is
 /// unknown, and healthy applications refuse most names, so a refusal counts only where the predecessor was admitting.
+/// It fails an update only if the versions' own variables show that it concerns visitors.
 struct VisitorCheck: Sendable {
     /// Parts of the names of variables that list an application's host names.
     private static let hostVariables = ["ALLOWED_HOST", "TRUSTED_HOST", "TRUSTED_DOMAIN"]
     private static let loopbackHosts: Set<Substring> = ["localhost", "127.0.0.1", "0.0.0.0"]
     private static let tlsPorts: Set<UInt16> = [443, 8443]
+    /// Follows an admitted address that the version's variables do not state. ``VersionPorts/anyAddress`` takes its
+    /// place if they have `*`.
+    private static let guessMark = "?"
 
     let port: UInt16
     /// The route's address, or those from the task's variables.
@@ -17,9 +21,9 @@ struct VisitorCheck: Sendable {
     /// The machine's address and `localhost`. They are asked only until one address is admitted.
     private var fallbacks: [String] = []
     private var former: [String]
-    /// Whether the task's variables leave the host names open, and whether the predecessor's did.
-    private var isUnrestricted = false
-    private let wasUnrestricted: Bool
+    private var mark = guessMark
+    /// Whether the predecessor's variables stated its names, or had `*` and are now left without a visitor's name.
+    private var hasStatedLoss = false
     /// Whether a redirect to HTTPS leads to another port of the task.
     private var servesTLS = false
     /// Whether a refusal keeps clients away and fails the update. Otherwise it is a finding.
@@ -39,9 +43,8 @@ struct VisitorCheck: Sendable {
         guard !task.spec.stack.isEmpty, !task.isOfJob, task.ownerTask == nil, container.readiness == nil,
             container.firstAnswer == nil, !container.runsDatabaseServer
         else { return nil }
-        former = task.comparedVersion?.admittedAddresses ?? []
-        wasUnrestricted = former.contains(VersionPorts.anyAddress)
-        former.removeAll { $0 == VersionPorts.anyAddress }
+        let entries = task.comparedVersion?.admittedAddresses ?? []
+        former = entries.filter { $0 != VersionPorts.anyAddress && $0 != Self.guessMark }
         if !task.spec.httpPorts.isEmpty {
             guard let request = traits?.routeRequest.flatMap({ FirstAnswer($0) }),
                 let routed = task.httpPorts(in: record.status.container)[request.port]
@@ -53,11 +56,13 @@ struct VisitorCheck: Sendable {
         guard let published = task.ports.filter(\.isUsualForHTTP).min(by: { $0.targetPort < $1.targetPort }) else {
             return nil
         }
-        let names = Self.hostNames(in: container.environment)
-        let usable = names.filter { !Self.loopbackHosts.contains($0) && Self.isHostName($0) }
+        let lists = Self.hostLists(in: container.environment)
+        let names = lists.joined().filter { !Self.loopbackHosts.contains($0) }
         port = published.targetPort
-        stated = usable.prefix(VersionPorts.addressCount).map { "\($0)/" }
-        isUnrestricted = names.isEmpty || names.contains("*")
+        stated = names.filter(Self.isHostName).prefix(VersionPorts.addressCount).map { "\($0)/" }
+        if names.contains("*") { mark = VersionPorts.anyAddress }
+        hasStatedLoss =
+            former == entries || entries.contains(VersionPorts.anyAddress) && !lists.isEmpty && names.isEmpty
         let bound = published.hostAddress.flatMap { IPv4Address($0) }.map(\.description)
         let suffix = [0, 80].contains(published.publishedPort) ? "/" : ":\(published.publishedPort)/"
         fallbacks = [bound.flatMap { $0 == "0.0.0.0" ? nil : $0 } ?? machine, "localhost"].map { $0 + suffix }
@@ -66,11 +71,11 @@ struct VisitorCheck: Sendable {
         isStrict = traits?.keepsVisitors == true && !former.isEmpty
     }
 
-    private static func hostNames(in environment: [String]) -> [Substring] {
-        environment.flatMap { entry -> [Substring] in
+    private static func hostLists(in environment: [String]) -> [[Substring]] {
+        environment.compactMap { entry -> [Substring]? in
             let key = entry.prefix { $0 != "=" }
             guard key == "DOMAIN" || hostVariables.contains(where: { key.hasSuffix($0) || key.hasSuffix($0 + "S") })
-            else { return [] }
+            else { return nil }
             // A leading dot stands for the domain and its subdomains.
             return entry.dropFirst(key.count + 1).split { ", []\"'".contains($0) }.map { $0.drop { $0 == "." } }
         }
@@ -94,9 +99,7 @@ struct VisitorCheck: Sendable {
     var admittedAddresses: [String] {
         guard nextAddress == nil, !holds else { return [] }
         if case let own = admitted(among: stated), !own.isEmpty { return own }
-        let found = admitted(among: fallbacks)
-        if found.isEmpty { return admitted(among: former) }
-        return [found[0]] + (isUnrestricted && found[0] == fallbacks[0] ? [VersionPorts.anyAddress] : [])
+        return admitted(among: fallbacks + former).first.map { [$0, mark] } ?? []
     }
 
     var findings: TaskFindings { isStrict ? [] : loss?.kind.union(.lostVisitors) ?? [] }
@@ -107,12 +110,12 @@ struct VisitorCheck: Sendable {
     /// Like ``FirstAnswerMonitor/refusal(at:)``.
     func refusal(at now: Instant) -> (error: String, isLasting: Bool)? {
         guard isStrict, let (kind, since) = loss else { return nil }
-        return (kind.error(losing: former[0]), now - since >= AgentLimits.refusalTimeout)
+        return (kind.error(losing: former[0]) + ": {tcp: \(port)}", now - since >= AgentLimits.refusalTimeout)
     }
 
     mutating func dueProbe(now: Instant) -> Readiness? {
         guard pending == nil, retryAt ?? now <= now else { return nil }
-        if holds, nextAddress == nil { for address in former { answers[address] = nil } }
+        if holds, nextAddress == nil { for address in stated + former { answers[address] = nil } }
         guard let address = nextAddress else { return nil }
         (pending, firstAskedAt) = ((address, now), firstAskedAt ?? now)
         let host = address.prefix { $0 != "/" }
@@ -135,9 +138,12 @@ struct VisitorCheck: Sendable {
             loss = nil
             return
         }
-        loss = (kind, loss?.since ?? now)
-        // The application has begun to list its names, and its visitors may use one of these.
-        if wasUnrestricted, !admitted(among: stated).isEmpty { isStrict = false }
+        // An application that redirects has accepted the host name, so the loop is no fault of a guess.
+        let loops = (stated + former).contains { answers[$0] == .redirectLoop }
+        loss = (loops ? .redirectLoop : kind, loss?.since ?? now)
+        // Otherwise the site may have moved to the names that it states now, or to some that only its code has.
+        let admitsNobody = admitted(among: stated).isEmpty && (loops || hasStatedLoss)
+        if !admitsNobody, !former.contains(where: { stated.contains($0) }) { isStrict = false }
         pause(now: now)
     }
 

@@ -5,6 +5,7 @@ import Testing
 @testable import AgentCore
 
 /// Two releases in turn at a published port. Each is the value of `ALLOWED_HOSTS`, which the application obeys.
+/// After a `/`, the names are in its code instead.
 @Suite struct VisitorCheckTests {
     enum Outcome: Sendable { case passes, warns, fails }
 
@@ -16,7 +17,9 @@ import Testing
             serviceVersion: 2, spec: TaskSpec(container: ContainerSpec(image: "web")),
             status: TaskStatus(state: .assigned))
         task.spec.container.labels[ClusterTask.stackLabel] = "a"
-        task.spec.container.environment = ["DB_HOST=db", "DJANGO_ALLOWED_HOSTS=\(hosts)"]
+        task.spec.container.environment = ["DB_HOST=db"]
+        let variable = hosts.prefix { $0 != "/" }
+        if !hosts.hasPrefix("/") { task.spec.container.environment.append("DJANGO_ALLOWED_HOSTS=\(variable)") }
         task.ports = [PortConfig(targetPort: port, publishedPort: 81)]
         task.predecessorPorts = VersionPorts(taskVersion: 1, ports: [port], hasEntryPort: true)
         task.predecessorPorts?.admittedAddresses = former
@@ -26,12 +29,16 @@ import Testing
         return VisitorCheck(record, traits: traits, machine: "10.0.0.1")
     }
 
-    private func run(_ hosts: String, after former: [String] = [], keeps: Bool = true) throws -> VisitorCheck {
+    private func run(_ hosts: String, after former: [String] = [], keeps: Bool = true, loops: Bool = false) throws
+        -> VisitorCheck
+    {
         var check = try #require(begin(hosts, after: former, keeps: keeps))
+        let names = hosts.split(separator: "/").last?.split(separator: ",") ?? []
         while case .http(let http)? = check.dueProbe(now: start)?.probe {
             let host = try #require(http.headers["Host"]).prefix { $0 != ":" }
             var answer = ProbeAnswer(fault: nil)
-            if hosts != "*", !hosts.split(separator: ",").contains(host) { answer.refusal = .refusedHost }
+            if loops { answer.refusal = .redirectLoop }
+            if !names.contains("*"), !names.contains(host) { answer.refusal = .refusedHost }
             check.onAnswer(answer, now: start)
         }
         return check
@@ -41,8 +48,12 @@ import Testing
         ("shop.test", "shop.test", .passes), ("shop.test", "new.test,shop.test", .passes),
         ("old.test,shop.test", "shop.test", .passes), ("localhost,shop.test", "shop.test", .passes),
         ("shop.test", "*", .passes), ("*", "10.0.0.1", .passes), ("", "", .passes), ("*", "shop.test", .warns),
-        ("shop.test", "shpo.test", .fails), ("localhost,shop.test", "localhost", .fails), ("*", "", .fails),
-        ("*", "localhost", .fails), ("10.0.0.1", "shop.test", .fails), ("localhost", "shop.test", .fails),
+        ("shop.test", "/shop.test", .passes), ("shpo.test", "shop.test", .warns), ("10.0.0.1", "shop.test", .warns),
+        ("localhost", "shop.test", .warns), ("localhost", "/shop.test", .warns), ("*", "/shop.test", .warns),
+        ("/*", "/shop.test", .warns), ("/*", "localhost/localhost,shop.test", .warns), ("*", "*/shop.test", .warns),
+        ("*", "*.shop.test", .warns), ("localhost,shop.test", "localhost", .fails), ("shop.test", "", .fails),
+        ("shop.test", "/localhost", .fails), ("shop.test", "new.test, shop.test", .fails), ("*", "", .fails),
+        ("shop.test", "shop.test/localhost", .fails), ("*", "localhost", .fails),
     ]
 
     @Test(arguments: updates, [true, false])
@@ -55,13 +66,26 @@ import Testing
         #expect(second.findings == (fails || outcome == .passes ? [] : [.refusedHost, .lostVisitors]))
     }
 
+    @Test(arguments: [("/*", "/*"), ("/*", "shop.test"), ("old.test", "shop.test"), ("shop.test", "shop.test")])
+    func aLoopFailsWhateverTheName(old: String, new: String) throws {
+        let check = try run(new, after: try run(old).admittedAddresses, loops: true)
+        let error = try #require(check.refusal(at: start)).error
+        #expect(check.holds && error.contains("it redirects") && error.hasSuffix("set x-readiness: {tcp: 8000}"))
+    }
+
+    @Test func aNameThatHasMovedIntoTheCodeMayChange() throws {
+        let moved = try run("/shop.test", after: try run("shop.test").admittedAddresses)
+        let check = try run("/new.test", after: moved.admittedAddresses)
+        #expect(!check.holds && check.findings == [.refusedHost, .lostVisitors])
+    }
+
     @Test func aRefusalThatEndsFailsNothing() throws {
         var check = try run("", after: ["shop.test/"])
         let later = start + AgentLimits.visitInterval
         let probe = check.dueProbe(now: later)
         #expect(check.holds && probe != nil)
         check.onAnswer(ProbeAnswer(fault: nil), now: later)
-        #expect(!check.holds && check.findings.isEmpty && check.admittedAddresses == ["shop.test/"])
+        #expect(!check.holds && check.findings.isEmpty && check.admittedAddresses == ["shop.test/", "?"])
     }
 
     @Test func otherProtocolsAreAskedOnceAtMost() throws {
