@@ -59,8 +59,9 @@ class NamesOfContainers(ReadmeCase):
     def test_port_lists_those_of_the_service(self) -> None:
         names = {"here": "shop_back", "whole": f"{self.name}_whole", "away": "shop_front"}
         ports = {key: self.port + 1000 * index for index, key in enumerate(names)}
+        server = {"command": "httpd -f -p 81"}
         self.begin({
-            key: service("n1" if key == "here" else "n2", container_name=name, ports=[f"{ports[key]}:81"])
+            key: service("n1" if key == "here" else "n2", container_name=name, ports=[f"{ports[key]}:81"], **server)
             for key, name in names.items()
         })  # fmt: skip
         for key, name in names.items():
