@@ -140,11 +140,12 @@ class ProviderFaults(ProviderCase):
             (f"smtps://{server}:587?{ADDRESSES}", "smtps:// is for port 465"),
             (f"smtp://ops:{SECRET}x@{self.host_address}?{ADDRESSES}", "refuses the user or the password"),
             (f"smtp://{self.host_address}?{ADDRESSES}", "may need a user"),
-            (f"smtp://{server}?{ADDRESSES},eve@example.net", "it answers 550"),
+            (f"smtp://{server}?{ADDRESSES},eve@example.net", "recipient: eve@example.net\nIts answer: 550 5.7.1 Relay"),
         ]:
             self.notify("mail", url)
             self.fails_with(reason, self.swarmctl, "notify", "test", "mail")
             self.assert_kept_secret()
+        self.fails_with("needs a password", self.notify, "mail", f"smtp://ops@{self.host_address}?{ADDRESSES}")
         self.assertEqual([box.received for box in boxes.values()], [[]] * 4)
         for url, box in [(f"smtps://{server}?", boxes[465]), (f"smtp://{self.host_address}?tls=none&", relay)]:
             self.notify("mail", url + ADDRESSES)

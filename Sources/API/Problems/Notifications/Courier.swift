@@ -20,14 +20,15 @@ package struct Courier: Sendable {
             refusalBytes: NotificationLimits.refusalBytes)
         try Task.checkCancellation()
         var receipt = DeliveryReceipt(receiver: receiver, finding: receiver.isPinged ? .pinged : .delivered(event: 0))
-        if case .failed(let reason, _, _) = outcome { receipt.finding = .failing(reason) }
+        if case .failed(let reason, _, _, _) = outcome { receipt.finding = .failing(reason) }
         try await updateNotifications { $0.record(receipt, now: cluster.now()) }
-        if case .failed(let reason, _, let answer) = outcome {
+        if case .failed(let reason, _, let answer, let recipient) = outcome {
             let said = RefusalText(url: receiver.target.url, authorization: receiver.target.authorization).line(
                 of: answer)
             throw Failure(
                 .failedPrecondition,
                 "receiver \(name) has not accepted the test: \(reason). To change it: swarmctl notify add \(name) URL"
+                    + (recipient.map { "\nThe refused recipient: \($0)" } ?? "")
                     + (said.isEmpty ? "" : "\nIts answer: \(said)"))
         }
     }

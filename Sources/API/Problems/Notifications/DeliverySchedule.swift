@@ -11,7 +11,7 @@ struct DeliverySchedule: Sendable {
 
         /// A line for the log if the request has failed for a new reason.
         func warning(after outcome: NotificationOutcome) -> String? {
-            guard case .failed(let reason, _, _) = outcome, reason != receiver.fault else { return nil }
+            guard case .failed(let reason, _, _, _) = outcome, reason != receiver.fault else { return nil }
             return "receiver \(receiver.name) has not accepted a notification: \(reason)"
         }
     }
@@ -62,7 +62,7 @@ struct DeliverySchedule: Sendable {
             let event = attempt.incidents.map(\.event).max()
             receipts.append(
                 DeliveryReceipt(receiver: receiver, finding: event.map { .delivered(event: $0) } ?? .pinged))
-        case .failed(let reason, let retryAfter, _):
+        case .failed(let reason, let retryAfter, _, _):
             var backoff = min(interval * (1 << min(lane.failures, 16)), NotificationLimits.longestBackoff)
             if receiver.isPinged { backoff = min(backoff, receiver.target.pingInterval) }
             let longest =

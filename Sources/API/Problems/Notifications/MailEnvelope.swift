@@ -36,6 +36,18 @@ public struct MailEnvelope: Hashable, Sendable {
                 + "\(NotificationLimits.mailRecipients) recipients in ASCII, without names")
     }
 
+    /// Reads the output of `curl --verbose`, which also has the password: only the server's last refusal, or else
+    /// curl's error, is returned.
+    public func refusal(in trace: String, reply: Int) -> (answer: String, recipient: String?) {
+        let lines = trace.split(whereSeparator: \.isNewline)
+        guard reply >= 400, let end = lines.lastIndex(where: { $0.hasPrefix("< \(reply)") }) else {
+            return (String(lines.last { $0.hasPrefix("curl: ") } ?? ""), nil)
+        }
+        let start = lines[..<end].lastIndex { $0.hasPrefix("> ") } ?? 0
+        let answer = lines[start...end].filter { $0.hasPrefix("< \(reply)") }.map { $0.dropFirst(2) }
+        return (answer.joined(separator: " "), recipients.first { lines[start] == "> RCPT TO:<\($0)>" })
+    }
+
     /// RFC 5321's `Dot-string "@" Domain`, which needs no quoting in a command or a header.
     private static func isMailbox(_ text: String) -> Bool {
         let parts = text.split(separator: "@", omittingEmptySubsequences: false)

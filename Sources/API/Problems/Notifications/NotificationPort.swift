@@ -26,7 +26,7 @@ public struct NotificationRequest: Hashable, Sendable {
 
 public enum NotificationOutcome: Hashable, Sendable {
     case accepted
-    /// The reason quotes neither the address nor the answer, which may repeat the address. The answer is neither
-    /// stored nor logged.
-    case failed(reason: String, retryAfter: Duration?, answer: [UInt8] = [])
+    /// The reason quotes neither the address nor the answer, which may repeat the address. The answer, and the
+    /// recipient that a mail server has refused, are neither stored nor logged.
+    case failed(reason: String, retryAfter: Duration?, answer: [UInt8] = [], recipient: String? = nil)
 }

@@ -43,11 +43,11 @@ extension NotificationReceiver {
             settings.Ping == nil && (settings.Format ?? "mail") == "mail",
             "a mail server takes neither --ping nor --format")
         target.format = .mail
+        let user = try MailEnvelope(target).account ?? ""
+        let lacksPassword = user.last == ":" && user.count { $0 == ":" } == 1
+        try demand(settings.Token != nil || !lacksPassword, "the URL's user needs a password: add --token-stdin")
         if let password = settings.Token {
-            let user = try MailEnvelope(target).account ?? ""
-            try demand(
-                user.last == ":" && user.count { $0 == ":" } == 1,
-                "with a password from --token-stdin, the URL names only the user: smtp://USER@HOST")
+            try demand(lacksPassword, "with a password from --token-stdin, the URL names only the user: smtp://USER@HOST")
             try demand(
                 (1...NotificationLimits.addressBytes).contains(password.utf8.count),
                 "the password must have 1 to \(NotificationLimits.addressBytes) bytes")

@@ -36,9 +36,9 @@ struct MailSender {
             }
             if end.exitCode == 0 { return .accepted }
             let reply = Int(try File.readText(files[1].descriptor.path)) ?? 0
-            return .failed(
-                reason: Self.reason(exitCode: Int(end.exitCode), reply: reply), retryAfter: nil,
-                answer: Array(try File.readText(files[2].descriptor.path).utf8))
+            let (answer, recipient) = envelope.refusal(in: try File.readText(files[2].descriptor.path), reply: reply)
+            let reason = Self.reason(exitCode: Int(end.exitCode), reply: reply)
+            return .failed(reason: reason, retryAfter: nil, answer: Array(answer.utf8), recipient: recipient)
         } catch { return .failed(reason: "cannot run \(curl): \(error)", retryAfter: nil) }
     }
 
@@ -52,7 +52,7 @@ struct MailSender {
             let escaped = value.unicodeScalars.map { $0 == "\"" || $0 == "\\" ? "\\" + String($0) : String($0) }
             return "\(name) = \"\(escaped.joined())\""
         }
-        let flags = ["silent", "show-error", "globoff"] + (envelope.requiresTLS ? ["ssl-reqd", "tlsv1.2"] : [])
+        let flags = ["silent", "show-error", "verbose", "globoff"] + (envelope.requiresTLS ? ["ssl-reqd", "tlsv1.2"] : [])
         return (lines + flags).map { $0 + "\n" }.joined()
     }
 

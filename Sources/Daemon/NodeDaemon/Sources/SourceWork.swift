@@ -150,7 +150,7 @@ struct SourceWork: Sendable {
         do {
             let request = NotificationRequest(
                 url: url, headers: ["Content-Type": "application/json"], body: try DockerJSON.encode(notice))
-            if case .failed(let reason, _, _) = await NotificationSender().send(request) { fault = reason }
+            if case .failed(let reason, _, _, _) = await NotificationSender().send(request) { fault = reason }
         } catch { fault = "\(error)" }
         // The log leaves the address out, because chats keep a secret in it.
         if let fault { log.warning("stack \(notice.stack): the address of --notify has not taken a notice: \(fault)") }

@@ -233,9 +233,24 @@ private struct NotifiedWorld {
         "smtp://m.test?from=a..b@b.c&to=d@e.f",
         "smtp://m.test/x?from=a@b.c&to=d@e.f", "smtp://m.test?from=a@b.c&to=d@e.f&to=g@e.f",
         "smtp://u:p@m.test?from=a@b.c&to=d@e.f&tls=none", "smtp://u:p%0Ainsecure@m.test?from=a@b.c&to=d@e.f",
+        "smtp://u@m.test?from=a@b.c&to=d@e.f", "smtps://u:@m.test?from=a@b.c&to=d@e.f",
     ])
     func `A mail's addresses and account are checked`(url: String) {
         #expect(throws: Failure.self) { try receiver("ops", url) }
+    }
+
+    @Test func `A mail server's refusal has its recipient, and no command`() throws {
+        let envelope = try MailEnvelope(try receiver("ops", "smtp://u:p@m.test?from=a@b.c&to=d@e.f,g@e.f").target)
+        let login = "< 220 m.test\r\n> AUTH PLAIN AHUAcA==\r\n"
+        let trace = """
+            \(login)< 235 OK\r\n> RCPT TO:<d@e.f>\r\n< 250 OK\r\n> RCPT TO:<g@e.f>\r\n< 550-No such\r\n< 550 user\r
+            * RCPT failed: 550\n> QUIT\r\n< 221 Bye\r\ncurl: (55) RCPT failed: 550
+            """
+        let refused = envelope.refusal(in: trace, reply: 550)
+        #expect(refused.answer == "550-No such 550 user" && refused.recipient == "g@e.f")
+        let denied = envelope.refusal(in: login + "< 535 Denied\r\ncurl: (67) Login denied\n", reply: 535)
+        #expect(denied.answer == "535 Denied" && denied.recipient == nil)
+        #expect(envelope.refusal(in: login + "curl: (28) Timeout\n", reply: 220).answer == "curl: (28) Timeout")
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
