@@ -159,7 +159,9 @@ struct RunDraft {
         else { return nil }
         var group = run.updating.compactMap(tables.service(named:)).compactMap { WatchedImage($0, in: tables) }
         let digest = run.image.digestPart ?? ""
-        let isUnpulled = deployment.events.contains { $0.kind == .hookFailed && $0.service.map(pulls.jobs.contains) == true }
+        let isUnpulled = deployment.events.contains {
+            $0.kind == .hookFailed && $0.service.map(pulls.jobs.contains) == true
+        }
         let verdict = isUnpulled ? .untried : verdict(after: deployment, on: digest)
         for index in group.indices where group[index].record.image.digestPart != digest {
             group[index].record.digest = digest

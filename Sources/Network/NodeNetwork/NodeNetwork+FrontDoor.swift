@@ -43,7 +43,9 @@ extension NodeNetwork {
         let wish = ProxyControl.Wish { () throws(Failure) in
             var plan = try ProxyPlan(orders, view, node: part.membership.node, unreachable: part.unreachableNodes)
             if plan == nil { return nil }
-            for port in part.door?.settings.hostPorts ?? FrontDoor.ports { plan?.portRivals[port] = publisher(of: port) }
+            for port in part.door?.settings.hostPorts ?? FrontDoor.ports {
+                plan?.portRivals[port] = publisher(of: port)
+            }
             return plan
         }
         guard proxy.set(wish, isRepair: isRepair) else { return }

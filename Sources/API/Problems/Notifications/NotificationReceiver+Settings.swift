@@ -47,7 +47,8 @@ extension NotificationReceiver {
         let lacksPassword = user.last == ":" && user.count { $0 == ":" } == 1
         try demand(settings.Token != nil || !lacksPassword, "the URL's user needs a password: add --token-stdin")
         if let password = settings.Token {
-            try demand(lacksPassword, "with a password from --token-stdin, the URL names only the user: smtp://USER@HOST")
+            try demand(
+                lacksPassword, "with a password from --token-stdin, the URL names only the user: smtp://USER@HOST")
             try demand(
                 (1...NotificationLimits.addressBytes).contains(password.utf8.count),
                 "the password must have 1 to \(NotificationLimits.addressBytes) bytes")

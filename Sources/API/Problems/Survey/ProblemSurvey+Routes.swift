@@ -99,7 +99,8 @@ extension ProblemSurvey {
         ]
         // A failed handshake counts as a request without an answer.
         if first.isSilent, routes.contains(where: \.usesTLS) {
-            let text = "the route has `protocol: https`: if its port speaks plain HTTP, remove that or name the TLS port"
+            let text =
+                "the route has `protocol: https`: if its port speaks plain HTTP, remove that or name the TLS port"
             problem.details.insert(.open(text), at: 0)
         }
         problem.task = tables.tasks(of: service.id, desiring: .running).filter(\.status.isServing).map(\.id).min()

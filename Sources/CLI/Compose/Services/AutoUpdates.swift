@@ -19,7 +19,8 @@ extension StackReader {
                 // A service must not be updated against its file's evident wish.
                 let declines = own == nil && Scalars.bool(field.element.text ?? "") == false
                 if declines { schedule = nil }
-                warnMisplaced(field, (declines ? "applies, but" : "is ignored:") + " it belongs directly below the service")
+                warnMisplaced(
+                    field, (declines ? "applies, but" : "is ignored:") + " it belongs directly below the service")
             }
             if let own { schedule = updateSchedule(own) }
             guard let schedule else { continue }

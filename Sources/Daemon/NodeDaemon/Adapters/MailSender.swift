@@ -52,7 +52,8 @@ struct MailSender {
             let escaped = value.unicodeScalars.map { $0 == "\"" || $0 == "\\" ? "\\" + String($0) : String($0) }
             return "\(name) = \"\(escaped.joined())\""
         }
-        let flags = ["silent", "show-error", "verbose", "globoff"] + (envelope.requiresTLS ? ["ssl-reqd", "tlsv1.2"] : [])
+        let flags =
+            ["silent", "show-error", "verbose", "globoff"] + (envelope.requiresTLS ? ["ssl-reqd", "tlsv1.2"] : [])
         return (lines + flags).map { $0 + "\n" }.joined()
     }
 

@@ -75,7 +75,9 @@ final class ImageUpdateKeeper: Sendable {
 
     private func backUp(_ save: ImageUpdater.Save, _ machine: inout ImageUpdater) async throws {
         let line = try await withThrowingTaskGroup(of: Docker.BackupLine.self) { group in
-            group.addTask { [daemon] in try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in } }
+            group.addTask { [daemon] in
+                try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in }
+            }
             group.addTask {
                 try await Task.sleep(for: ImageUpdateLimits.runTime)
                 throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")

@@ -66,7 +66,8 @@ enum FrontDoorRoute: SubjectRoute {
             if tables.routedServices.isEmpty, FrontDoor.ports.contains(port) { continue }
             let rival = agentPorts.contains(port) ? "the cluster's nodes" : await api.doorRival(port)
             guard let rival else { continue }
-            throw Failure(.alreadyExists, "nothing was changed, because port \(port) is in use by \(rival): choose another")
+            throw Failure(
+                .alreadyExists, "nothing was changed, because port \(port) is in use by \(rival): choose another")
         }
     }
 
