@@ -130,7 +130,6 @@ class ImageUpdates(UpdateCase):
 
 
 @slow
-@slow
 class FailedImages(UpdateCase):
     @classmethod
     def setUpClass(cls) -> None:
@@ -161,6 +160,7 @@ class FailedImages(UpdateCase):
         self.assertIn("without a backup", self.swarmctl("stack", "deploy", "--detach", "-c", path, self.name).stderr)
 
 
+@slow
 class RegularCheck(UpdateCase):
     def test_each_new_image_is_announced_once(self) -> None:
         def check() -> None:
