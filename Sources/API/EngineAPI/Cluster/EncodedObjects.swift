@@ -5,6 +5,7 @@ import DockerSchema
 import Orchestration
 import Primitives
 import Problems
+import Recovering
 import Synchronization
 
 /// Caches the JSON of the cluster's objects, so that a list request encodes only those that have changed.
@@ -121,6 +122,7 @@ extension EngineAPI {
     func json(_ task: ClusterTask, _ tables: ClusterTables, sight: Sight = .whole) throws -> [UInt8] {
         let isOutline = sight != .whole
         var task = task
+        task.status.error = tables.advisedError(of: task)
         if task.status.error.isEmpty, let wait = tables.leaseWait(of: task) { task.status.error = wait }
         let decrypted = isOutline ? task.decryptedSettings(in: tables) : nil
         let networkVersions = task.networks.map { tables.networks[$0.network]?.meta.version }

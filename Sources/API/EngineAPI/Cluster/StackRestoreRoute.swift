@@ -48,17 +48,40 @@ enum StackRestoreRoute: SubjectRoute {
         }
         let moment: StackRestorePlan.Moment = try query["snapshot"].map { .around($0) } ?? .until(query.time("until"))
         let backups = undone == nil ? try await backups(query, api) : []
+        let files = undone == nil ? try await files(of: stack, at: moment, backups, query, api) : nil
         var report = Docker.StackRestoreReport()
         try await api.write { tables in
             var plan = try StackRestorePlan(
                 of: stack, without: query.all("without"), in: tables, now: api.cluster.now())
-            if let undone { try plan.undo(UInt64(undone)) } else { try plan.choose(moment, among: backups) }
+            if let undone { try plan.undo(UInt64(undone)) } else { try plan.choose(moment, among: backups, files) }
             let changes = try plan.changes()
             report = Docker.StackRestoreReport(plan.restore, in: tables)
             report.Warnings = plan.warnings
             return query.flag("dry-run") ? [] : changes
         }
         return report
+    }
+
+    /// Nil if the plan needs no state, or none fits.
+    private static func files(
+        of stack: String, at moment: StackRestorePlan.Moment, _ backups: [StoredBackup], _ query: Query,
+        _ api: EngineAPI
+    ) async throws -> SavedFiles? {
+        let tables = try await api.managerTables()
+        let plan = try StackRestorePlan(of: stack, without: query.all("without"), in: tables, now: api.cluster.now())
+        guard let port = api.backups, let kit = tables.cluster?.kit, let repository = tables.cluster?.stateRepository,
+            query["repository"].map(BackupRepository.name(of:)) ?? kit.repository == kit.repository,
+            let file = plan.writtenFiles.first
+        else { return nil }
+        do {
+            let states = try await port.states(of: kit.id, in: repository)
+            guard var state = plan.state(at: moment, among: states, backups) else { return nil }
+            state.trees = try await port.trees(inState: state.id, tables)
+            return state
+        } catch {
+            throw Failure(
+                .unavailable, "cannot read the kit's state: \(error); --without \(file) leaves that file as it is")
+        }
     }
 
     private static func backups(_ query: Query, _ api: EngineAPI) async throws -> [StoredBackup] {

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import ClusterState
 public import DockerSchema
 import Primitives
 public import Recovering
@@ -39,6 +40,9 @@ public protocol BackupPort: Sendable {
     func saveState() async throws -> (snapshot: String, manifest: KitManifest)
     /// Asks all nodes about their binds and plain containers. The faults name those that have not answered.
     func surveyBinds() async throws -> (scope: KitScope, faults: [String])
+    /// A kit's states without their files, oldest first.
+    func states(of kit: String, in repository: BackupRepository) async throws -> [SavedFiles]
+    func trees(inState id: String, _ tables: ClusterTables) async throws -> [BoundTree]
     /// Opens a kit's repositories and its newest state.
     func verify(_ kit: KitFile) async throws -> KitManifest
 

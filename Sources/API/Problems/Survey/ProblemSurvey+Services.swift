@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
+import Recovering
 
 extension ProblemSurvey {
     func ofServices() -> [Problem] {
@@ -351,7 +352,7 @@ extension ProblemSurvey {
     }
 
     private func statusText(of task: ClusterTask) -> String {
-        if !task.status.error.isEmpty { return task.status.error }
+        if !task.status.error.isEmpty { return tables.advisedError(of: task) }
         if task.status.state == .complete { return "its program exited with 0" }
         if let node = downNode(task.nodeID) {
             return "it is on \(tables.shownName(of: node.id)), and may still run there"

@@ -7,7 +7,7 @@ package import SwarmClient
 
 struct StackRestoreCommand: WaitingCommand {
     static let configuration = CommandConfiguration(
-        commandName: "restore", abstract: "Take a stack's volumes and folders back to their backups",
+        commandName: "restore", abstract: "Take a stack's volumes and binds back to their backups",
         discussion: """
             \(BackupChoices.restoring)
 
@@ -25,7 +25,7 @@ struct StackRestoreCommand: WaitingCommand {
     @Argument(help: "With --undo: number of the restore (default: the last)") var number: UInt64?
     @Option(help: "Last backups up to yesterday, '[DATE] [TIME]' or 'DURATION ago', or those around a backup's ID")
     var at: String?
-    @Option(help: "Leave this volume or folder as it is; repeatable") var without: [String] = []
+    @Option(help: "Leave this volume, folder or file as it is; repeatable") var without: [String] = []
     @Option(help: "Repository (default: all of the cluster's)") var from: String?
     @Flag(help: "Return to the data from before a restore, or cancel one") var undo = false
     @Flag(help: "Only show the plan") var dryRun = false

@@ -78,6 +78,8 @@ extension ClusterTables {
         for index in settings.repositories.indices { settings.repositories[index].check = nil }
         (settings.frontDoor, settings.recovery) = (cluster.frontDoor, cluster.recovery)
         add(settings.serialized())
+        // The last state has the single files that a restore has replaced.
+        if let restore = cluster.stackRestores.last(where: { $0.phase == .done }) { add("restore \(restore.number)") }
         var scope = cluster.kitScope
         for survey in exchange(&scope.surveys, with: []) {
             for container in survey.containers { add(container.serialized()) }

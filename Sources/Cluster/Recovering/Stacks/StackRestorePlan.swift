@@ -36,25 +36,51 @@ public struct StackRestorePlan: Sendable {
         restore.number = (cluster.stackRestores.last?.number ?? 0) + 1
     }
 
+    /// The paths of the single files to restore, which only the kit's states have.
+    public var writtenFiles: [String] { places().filter { $0.data.isWrittenFile && !omits($0.item) }.map(\.item.name) }
+
+    /// The state that provides ``writtenFiles``.
+    ///
+    /// - Parameter states: oldest first.
+    public func state(at moment: Moment, among states: [SavedFiles], _ backups: [StoredBackup]) -> SavedFiles? {
+        // A cluster that this one was restored from is its past only until then.
+        let start = tables.cluster?.recovery?.startedAt ?? states.first { $0.lineage == restore.lineage }?.time
+        let own = states.filter { $0.lineage == restore.lineage || $0.time <= start ?? $0.time }
+        switch moment {
+        case .until(let time): return own.last { $0.time <= time ?? $0.time }
+        case .around(let id):
+            guard let time = backups.last(where: { $0.id.hasPrefix(id) })?.time else {
+                return own.last { $0.id.hasPrefix(id) }
+            }
+            // Each deployment causes a state, whose files may be migrated already.
+            let end = tables.deployments(ofStack: restore.stack).map(\.meta.createdAt).filter { $0 > time }.min()
+            func distance(_ state: SavedFiles) -> Duration { max(state.time - time, time - state.time) }
+            return own.filter { $0.time <= end ?? $0.time }.min { distance($0) < distance($1) }
+        }
+    }
+
     /// - Parameter all: oldest first.
-    public mutating func choose(_ moment: Moment, among all: [StoredBackup]) throws {
+    public mutating func choose(_ moment: Moment, among all: [StoredBackup], _ files: SavedFiles?) throws {
         let places = places()
         try checkOmitted(among: places.map(\.item))
-        let candidates = places.map { place in
-            own(all, of: place.item, isAlone: places.count { $0.item.name == place.item.name } == 1)
+        let candidates = places.map { place -> [StoredBackup] in
+            if place.data.isWrittenFile { return files?.backup(of: place.item, in: tables).map { [$0] } ?? [] }
+            return own(all, of: place.item, isAlone: places.count { $0.item.name == place.item.name } == 1)
         }
-        for ((item, cover), own) in zip(places, candidates) where !omits(item) {
+        for ((item, data), own) in zip(places, candidates) where !omits(item) {
             if restore.items.contains(where: { $0.data.node == item.node && $0.data.includes(item.name) }) { continue }
-            switch cover {
+            switch data.cover {
             case .inside(let outer): warnings.append("\(item.title) stays as it is: it is backed up with \(outer)")
             case .skipped(let reason): warnings.append("\(item.title) stays as it is: \(reason.rawValue)")
-            case .sealed: warnings.append("\(item.title) stays as it is: only the kit's state has it")
+            case .sealed where !data.isWrittenFile:
+                warnings.append("\(item.title) stays as it is: the stack only reads it")
             case .open: warnings.append("\(item.title) stays as it is: it has no backup")
-            case .kit, .own:
+            case .kit, .own, .sealed:
                 if let backup = try backup(of: item, at: moment, among: own, all: Array(candidates.joined())) {
                     try add(item, from: backup)
                 } else {
-                    let reason = own.first.map { "its first backup is of \($0.time.rfc3339)" } ?? "it has no backup"
+                    let none = data.isWrittenFile ? "no state of the kit from that time has it" : "it has no backup"
+                    let reason = own.first.map { "its first backup is of \($0.time.rfc3339)" } ?? none
                     warnings.append("\(item.title) stays as it is: \(reason)")
                 }
             }
@@ -111,8 +137,8 @@ public struct StackRestorePlan: Sendable {
     }
 
     /// The stack's data on all nodes. A folder comes before those inside it.
-    private func places() -> [(item: LostData, cover: CoveredData.Cover)] {
-        var found: [(item: LostData, cover: CoveredData.Cover)] = []
+    private func places() -> [(item: LostData, data: CoveredData)] {
+        var found: [(item: LostData, data: CoveredData)] = []
         for var node in tables.nodes.sorted.sorted(by: { $0.hostname < $1.hostname }) {
             // The coverage omits empty volumes, and one that was created anew needs its backup most.
             for index in node.description?.volumes?.indices ?? 0..<0 {
@@ -125,7 +151,7 @@ public struct StackRestorePlan: Sendable {
                 (item.name, item.node, item.hostname) = (data.name, node.id, node.hostname)
                 item.services = users.map(\.name)
                 item.usedBy = node.description?.volumes?.named(data.name)?.usedBy ?? ""
-                found.append((item, data.cover))
+                found.append((item, data))
             }
         }
         return found

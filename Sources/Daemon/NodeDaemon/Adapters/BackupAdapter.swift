@@ -1,5 +1,6 @@
 import ClusterMessages
 import ClusterModel
+import ClusterState
 import ClusterWire
 import DockerSchema
 import EngineAPI
@@ -83,6 +84,14 @@ struct BackupAdapter: BackupPort {
 
     func surveyBinds() async throws -> (scope: KitScope, faults: [String]) {
         try await KitBinds(daemon: daemon).survey(measuresFiles: true)
+    }
+
+    func states(of kit: String, in repository: BackupRepository) async throws -> [SavedFiles] {
+        try await restic(repository).states(of: kit).map { SavedFiles(id: $0.id, time: $0.time, lineage: $0.lineage) }
+    }
+
+    func trees(inState id: String, _ tables: ClusterTables) async throws -> [BoundTree] {
+        try await KitBinds(daemon: daemon).trees(inState: id, tables)
     }
 
     func verify(_ kit: KitFile) async throws -> KitManifest { try await KitStore(kit, daemon).verify() }

@@ -4,6 +4,7 @@ import ClusterWire
 import DockerSchema
 import GRPCCore
 import LinuxSystem
+import Logging
 import ManagerNode
 import Orchestration
 import Primitives
@@ -77,13 +78,10 @@ struct KitBinds: Sendable {
         if let state = tables.stateWithFiles(for: node, now: Clock.wallTime), let store = try store(tables) {
             let own = try await store.boundTrees(state).filter { $0.hostname == node.hostname }
             for tree in own.toInstall(besides: []) {
-                try await calling(node, Self.filesTimeout) { client, options in
-                    try await client.exchange(NodeCalls.writeBind, options: options) {
-                        try await tree.send(to: $0)
-                    } reading: {
-                        for try await _ in $0 {}
-                    }
-                }
+                // The task that lacks the files names them. An error here would hold up the other files and the survey.
+                do { try await write(tree, on: node) } catch let failure as Failure
+                    where failure.code == .failedPrecondition
+                { daemon.log.error("node \(node.hostname): \(failure)") }
             }
         }
         var surveying = BindSurveying(node, in: tables, measuresFiles: measuresFiles)
@@ -94,6 +92,33 @@ struct KitBinds: Sendable {
             try surveying.take(answer)
         }
         return surveying.survey
+    }
+
+    private func write(_ tree: BoundTree, on node: Node) async throws {
+        try await calling(node, Self.filesTimeout) { client, options in
+            try await client.exchange(NodeCalls.writeBind, options: options) {
+                try await tree.send(to: $0)
+            } reading: {
+                for try await _ in $0 {}
+            }
+        }
+    }
+
+    func trees(inState id: String, _ tables: ClusterTables) async throws -> [BoundTree] {
+        guard let store = try store(tables) else { throw Failure(.notFound, "the cluster has no recovery kit") }
+        return try await store.boundTrees(id)
+    }
+
+    /// Puts the saved file of a stack's restore next to the present one. Only a manager can open the state.
+    func download(_ item: StackRestore.Item, of host: String, to node: Node, isConfined: Bool, _ tables: ClusterTables)
+        async throws
+    {
+        let saved = try await trees(inState: item.data.snapshot, tables)
+        guard var tree = saved.first(where: { $0.title == host + item.data.name && $0.file != nil }) else {
+            throw Failure(.notFound, "the saved state lacks this file")
+        }
+        (tree.source.name, tree.source.isConfined) = (item.source, isConfined)
+        try await write(tree, on: node)
     }
 
     /// - Parameter earlier: the last state, which provides the files that their nodes do not give now.
@@ -109,6 +134,13 @@ struct KitBinds: Sendable {
                 }
                 (tree.hostname, tree.source) = (node.hostname, source)
                 trees.append(tree)
+                if tree.lacksWriteAheadLog,
+                    tables.coverage(on: node).contains(where: { $0.name == source.name && $0.isWrittenFile })
+                {
+                    faults.append(
+                        "\(source.name) on \(node.hostname) is saved without its newest commits, which SQLite keeps "
+                            + "in a -wal file inside the container: bind its folder instead")
+                }
             } catch {
                 try Task.checkCancellation()
                 faults.append("\(source.name) on \(node.hostname) was not read for the last state: \(error)")

@@ -4,8 +4,10 @@ import ClusterState
 import LinuxSystem
 import Logging
 import ManagerNode
+import Orchestration
 import Primitives
 import Recovering
+import WorkerNode
 
 /// Carries out the restore of a stack while this manager leads. The shell of ``StackRestoreStep``.
 struct StackRestorer {
@@ -56,7 +58,14 @@ struct StackRestorer {
         var order = RestoreOrder(
             volume: data.name, repository: .blank, snapshot: data.snapshot, bytes: data.bytes, labels: data.labels)
         (order.action, order.source, order.aside, order.usedBy) = (action, item.source, item.aside, data.usedBy)
-        if action == .download, !data.snapshot.isEmpty {
+        if let host = data.labels[SavedFiles.hostLabel] {
+            let isConfined = tables.kitScope.survey(of: node.id)?[data.name]?.isConfined ?? true
+            if action == .download, !data.snapshot.isEmpty {
+                return try await KitBinds(daemon: daemon).download(
+                    item, of: host, to: node, isConfined: isConfined, tables)
+            }
+            order.labels = isConfined ? FolderRestore.confinedLabels : [:]
+        } else if action == .download, !data.snapshot.isEmpty {
             guard let repository = tables.cluster?.repository(at: data.repository) else {
                 throw Failure(.notFound, "its repository \(data.repository) was removed")
             }

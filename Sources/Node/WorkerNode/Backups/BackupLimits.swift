@@ -21,6 +21,9 @@ enum BackupLimits {
     /// How long a container's start waits for the backup of its unused volume to end, and how often it looks.
     static let interruptionTimeout = Duration.seconds(2)
     static let interruptionInterval = Duration.milliseconds(20)
+    /// How often, and at which interval, a node tries to freeze a single file's writers between two commits.
+    static let fileAttempts = 100
+    static let fileRetryInterval = Duration.milliseconds(50)
     /// Progress messages that wait for a slow caller; older ones are dropped.
     static let progressMessages = 16
     /// How long a user's backup for the kit waits for the kit's orders, which name its companions.

@@ -3,7 +3,6 @@ import ClusterModel
 import ClusterWire
 import GRPCCore
 import LinuxSystem
-import Logging
 import Primitives
 
 /// Serves the backups and restores that users request through a manager.
@@ -26,16 +25,16 @@ struct BackupService: RegistrableRPCService {
         }
         router.answer(NodeCalls.surveyBinds) { question, _ in try await backups.binds.answer(question) }
         router.stream(NodeCalls.readBind) { source, response, _ in
-            let tree = try await OwnThread.run("binds") {
-                do { return try BoundTree(reading: source) } catch { throw Failure(.failedPrecondition, "\(error)") }
+            let tree: BoundTree
+            do { tree = try await backups.tasks.freezer.tree(of: source) } catch {
+                throw Failure(.failedPrecondition, "\(error)")
             }
             try await tree.send(to: response)
         }
         router.exchange(NodeCalls.writeBind) { pieces, _, _ in
             let tree = try await BoundTree(receiving: pieces, maximumBytes: BoundTree.largestBytes)
-            // The task that lacks the files names them. An error here would hold up the node's other files and its survey.
             do { _ = try await OwnThread.run("binds") { try tree.install(replaces: false) } } catch {
-                backups.tasks.log.error("cannot restore \(tree.source.name): \(error)")
+                throw Failure(.failedPrecondition, "cannot create \(tree.source.name): \(error)")
             }
         }
         router.stream(NodeCalls.restoreVolume) { order, response, _ in

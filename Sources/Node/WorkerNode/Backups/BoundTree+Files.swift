@@ -6,13 +6,13 @@ import Primitives
 import TreeSync
 
 extension BoundSource {
+    func open(at path: String) throws -> SharedDescriptor {
+        if isConfined { return try BackupFolder.open(path, isConfined: true) }
+        return SharedDescriptor(try File.open(path, File.pathOnly))
+    }
+
     func walk(at path: String, _ visit: (TreeVisit) throws -> Bool) throws {
-        let root: SharedDescriptor
-        if isConfined {
-            root = try BackupFolder.open(path, isConfined: true)
-        } else {
-            root = SharedDescriptor(try File.open(path, File.pathOnly))
-        }
+        let root = try open(at: path)
         try TreeVisit.walk(root, named: path) { try !$0.isSpecial && !omitted.contains(name + $0.path) && visit($0) }
     }
 }

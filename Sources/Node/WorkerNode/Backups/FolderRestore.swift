@@ -12,6 +12,9 @@ public struct FolderRestore: Sendable {
     private let name: String
     private let isConfined: Bool
 
+    /// The labels for a path in which no link is followed.
+    public static let confinedLabels = [BackupFolder.confinedLabel: ""]
+
     static var asideSuffix: String { ".before-" + Clock.wallTime.rfc3339.prefix(19).filter(\.isNumber) }
 
     /// - Parameter labels: the snapshot's.
@@ -41,13 +44,19 @@ public struct FolderRestore: Sendable {
         }
     }
 
-    /// Gives a folder next to the path its name. It also completes an interrupted swap.
+    /// Gives a folder or file next to the path its name. It also completes an interrupted swap.
     func swap(for source: String, keepingAs aside: String) throws {
         if isConfined { try ConfinedBind.prepare(parent, creates: false) }
         do throws(Errno) {
-            if isConfined { _ = try File.open(source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) }
+            var status = stat()
+            let isFile = lstat(source, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+            if isConfined, !isFile { _ = try File.open(source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) }
             if !File.exists(aside) {
-                // A deleted folder leaves an empty one aside, which shows that the swap has begun.
+                // A deleted folder or file leaves an empty one aside, which shows that the swap has begun.
+                if isFile, !File.exists(path) {
+                    try File.open(path, O_WRONLY | O_CREAT | O_EXCL, mode: status.st_mode & 0o777)
+                        .changeOwner(user: status.st_uid, group: status.st_gid)
+                }
                 if !File.exists(path) { try File.createFolders(path) }
                 guard rename(path, aside) == 0 else { throw Errno.current }
             }

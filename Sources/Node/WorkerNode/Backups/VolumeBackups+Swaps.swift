@@ -17,7 +17,7 @@ extension VolumeBackups {
         func swap(_ source: String, _ aside: String) async throws {
             guard let folder else { return try await volumes.swap(order, for: source, keepingAs: aside) }
             if let user = await tasks.freezer.runningContainers(of: [name]).first?.user {
-                throw Failure(.conflict, "the folder is in use by \(user.name): stop that")
+                throw Failure(.conflict, "it is in use by \(user.name): stop that")
             }
             try await OwnThread.run("restore") { try folder.swap(for: source, keepingAs: aside) }
         }

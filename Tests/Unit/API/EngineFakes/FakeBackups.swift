@@ -1,4 +1,5 @@
 public import ClusterModel
+public import ClusterState
 public import DockerSchema
 public import EngineAPI
 import Primitives
@@ -32,6 +33,8 @@ public struct FakeBackups: BackupPort {
     public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
     public func saveState() throws -> (snapshot: String, manifest: KitManifest) { throw failure }
     public func surveyBinds() throws -> (scope: KitScope, faults: [String]) { throw failure }
+    public func states(of kit: String, in repository: BackupRepository) throws -> [SavedFiles] { throw failure }
+    public func trees(inState id: String, _ tables: ClusterTables) throws -> [BoundTree] { throw failure }
     public func verify(_ kit: KitFile) throws -> KitManifest { throw failure }
     public func create(_ repository: BackupRepository) throws { throw failure }
     public func standalone(_ repository: BackupRepository) -> BackupRepository? { nil }
