@@ -124,6 +124,14 @@ class Trifles(GitCase):
         self.assertIn("is named shop-test", self.deploy(file, "--strict").stderr)
         self.becomes(lambda: self.inside("wget -qO- http://shop.test || true"), "hello")
 
+    def test_networks_whose_names_lack_a_variable(self) -> None:
+        file = web(networks=["a", "b"], restart="none")
+        file["networks"] = {"a": {"name": "${NONE:-}_net"}, "b": {"name": "net-${NONE:-}"}}
+        self.deploy(file)
+        self.becomes(lambda: self.inside("wget -qO- http://web || true"), "hello")
+        self.assertLessEqual({"_net", "net-"}, {network["Name"] for network in self.bed.get("/networks")})
+        self.assertNotIn("Creating", self.deploy(file).output)
+
     def test_variable_that_the_commit_does_not_name(self) -> None:
         file = web(environment=["BARE", "URL=${INSIDE:-none}"], deploy={"replicas": 0})
         commit = Repository(self.forge.folder / self.name).commit({"compose.yml": json.dumps(file)})

@@ -344,6 +344,10 @@ enum Names {
     static func isLabel(_ name: String) -> Bool { isName(name, inside: "-_") }
     /// Letters and digits, with -, _ and . inside.
     static func isObjectName(_ name: String) -> Bool { isName(name, inside: "-_.") }
+    /// Like ``isObjectName(_:)``, but - and _ may be anywhere: an unset variable leaves `_net` of `${PROJECT}_net`.
+    static func isNetworkName(_ name: String) -> Bool {
+        isObjectName(String(name.map { "-_".contains($0) ? "x" : $0 }))
+    }
 
     private static func isName(_ name: String, inside: String) -> Bool {
         guard let first = name.utf8.first, let last = name.utf8.last else { return false }

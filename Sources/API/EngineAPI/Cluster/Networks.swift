@@ -40,7 +40,7 @@ extension EngineAPI {
         var asked = try NetworkSpec(request, from: try await configuration(for: request))
         if asked.hasIPv6, asked.ipv6Subnet == nil { asked.ipv6Subnet = .unique(id) }
         let spec = asked
-        try ObjectName.check(spec.name, kind: "network")
+        try ObjectName.check(spec.name, kind: "network", ends: "-_")
         if PredefinedNetwork(rawValue: spec.name) != nil {
             throw Failure(.permissionDenied, "operation is not permitted on predefined \(spec.name) network")
         }

@@ -198,10 +198,12 @@ enum ServiceChanges {
 
 /// Validates the names of networks, secrets and configs.
 enum ObjectName {
-    static func check(_ name: String, kind: String) throws(Failure) {
+    /// - Parameter ends: the other characters with which the name may begin and end.
+    static func check(_ name: String, kind: String, ends: String = "") throws(Failure) {
+        func isEnd(_ byte: UInt8?) -> Bool { byte.map { $0.isLetterOrDigit || ends.utf8.contains($0) } ?? false }
         let isValid =
             name.utf8.allSatisfy { $0.isLetterOrDigit || "-_.".utf8.contains($0) }
-            && name.utf8.first?.isLetterOrDigit == true && name.utf8.last?.isLetterOrDigit == true
+            && isEnd(name.utf8.first) && isEnd(name.utf8.last)
         guard isValid, name.utf8.count <= ModelLimits.objectNameCharacters else {
             throw Failure(
                 .invalidArgument,

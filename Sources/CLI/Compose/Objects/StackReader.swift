@@ -159,7 +159,8 @@ struct StackReader {
     private func objectName(_ object: Field, kind: String) throws(ComposeError) -> String {
         let field = object["name"]
         let name = try givenName(object) ?? "\(stack)_\(object.key)"
-        guard Names.isObjectName(name), name.utf8.count <= ModelLimits.objectNameCharacters else {
+        let isValid = kind == "network" ? Names.isNetworkName(name) : Names.isObjectName(name)
+        guard isValid, name.utf8.count <= ModelLimits.objectNameCharacters else {
             throw ComposeError(
                 "\(object.path): \"\(name)\" is not a \(kind)'s name: at most "
                     + "\(ModelLimits.objectNameCharacters) letters, digits and -_. inside",

@@ -193,12 +193,12 @@ struct ServiceReader {
     private func restartPolicy(_ field: Field) throws(ComposeError) -> RestartPolicy {
         let text = try field.text()
         switch text {
-        case "no", "false": return RestartPolicy(condition: .none)
-        case "always", "unless-stopped", "yes", "true": return RestartPolicy(condition: .any)
+        case "no", "none", "false": return RestartPolicy(condition: .none)
+        case "always", "any", "unless-stopped", "yes", "true": return RestartPolicy(condition: .any)
         case "on-failure": return RestartPolicy(condition: .onFailure)
         default: break
         }
-        guard text.hasPrefix("on-failure:"), let attempts = UInt64(text.dropFirst(11)) else {
+        guard text.hasPrefix("on-failure:"), let attempts = UInt64(text.dropFirst(11).drop(while: { $0 == " " })) else {
             throw field.error("must be one of no, always, unless-stopped, on-failure[:N], not \"\(text)\"")
         }
         return RestartPolicy(condition: .onFailure, maxAttempts: attempts)

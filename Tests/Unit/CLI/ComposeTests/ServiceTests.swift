@@ -186,6 +186,8 @@ import Testing
             ("restart: \"no\"", RestartPolicy(condition: .none)), ("restart: no", RestartPolicy(condition: .none)),
             ("restart: always", RestartPolicy(condition: .any)), ("restart: unless-stopped", RestartPolicy()),
             ("restart: on-failure:3", RestartPolicy(condition: .onFailure, maxAttempts: 3)),
+            ("restart: 'on-failure: 3'", RestartPolicy(condition: .onFailure, maxAttempts: 3)),
+            ("restart: none", RestartPolicy(condition: .none)), ("restart: any", RestartPolicy(condition: .any)),
             ("restart: \"no\"\ndeploy: {restart_policy: {condition: any}}", RestartPolicy(condition: .any)),
             ("deploy: {replicas: 1}", RestartPolicy()), ("restart: ${NONE}", RestartPolicy()),
         ] as [(String, RestartPolicy)])
