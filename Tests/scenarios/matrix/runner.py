@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from effects import expect, expect_no_loss
+from harness import TIMEOUT_SECONDS
 from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, change_version, return_daemon, return_node
 from plan import Case
 from service import Service
@@ -18,6 +19,8 @@ from traffic import Traffic, Way, ask, ask_by_name
 MAXIMUM_FAILURES = 3
 MAXIMUM_SHRINK_ROUNDS = 12
 SHRINK_PARTS = 4
+# The manual's limit for a drain's wait for an absent member.
+ABSENT_MEMBER_SECONDS = 120
 
 
 @dataclass(frozen=True)
@@ -70,7 +73,9 @@ class Step:
         self.operation.act(service)
 
     def judge(self) -> None:
-        eventually(self.service.check_settled)
+        # A drain stops sticky replicas one at a time, and waits for each although it cannot start elsewhere.
+        absences = max(self.service.waiting - 1, 0) if self.operation.name == "drain" else 0
+        eventually(self.service.check_settled, TIMEOUT_SECONDS + absences * ABSENT_MEMBER_SECONDS)
         self.check_requests()
         self.service.check_unchanged()
         self.check_old_tasks()
