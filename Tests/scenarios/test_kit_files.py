@@ -93,8 +93,9 @@ class DeletedFolder(FolderCase):
             return self.swarmctl("service", "ps", "--no-trunc", "shop_db").text
 
         def delete() -> None:
+            self.swarmctl("service", "scale", "shop_db=0")
             shutil.rmtree(data)
-            self.swarmctl("service", "update", "-d", "--force", "shop_db")
+            self.swarmctl("service", "scale", "-d", "shop_db=1")
             self.becomes(lambda: "mkdir" in message(), True)
 
         data = self.project / "data"
