@@ -55,7 +55,6 @@ class NamesOfContainers(ReadmeCase):
             self.fails_with(f"service update --force {self.name}_far", self.client, client, "restart", names["far"])
             self.fails_with(f"service scale {self.name}_far=0", self.client, client, "stop", names["far"])
 
-    @slow
     def test_port_lists_those_of_the_service(self) -> None:
         names = {"here": "shop_back", "whole": f"{self.name}_whole", "away": "shop_front"}
         ports = {key: self.port + 1000 * index for index, key in enumerate(names)}
