@@ -179,6 +179,8 @@ class GoodUpdatesAtAPort(DjangoSite):
 
     def moves(self, old: Keys, new: Keys, way_out: Keys | None = None) -> None:
         self.deploy(self.file(variables(RELEASE="1", **old), has_edition=True))
+        # A version that is still loading has no answer to compare with.
+        eventually(lambda: self.assertRegex(self.visit(), "^[24]00 "))
         keys = variables(**new)
         result = self.deploy(self.file(keys, has_edition=True), must_succeed=way_out is None, seconds=240)
         print(f"{self._testMethodName}: exit code {result.status}")
