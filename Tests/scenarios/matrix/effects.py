@@ -72,6 +72,12 @@ def refuses_loopback(service: "Service") -> None:
         expect(f"403 for a client on {node}", " 403 " in service.cluster.on(node, "sh", "-c", script), True)
 
 
+def reaches_by_tls(service: "Service") -> None:
+    words = ("busybox", "wget", "-qO-", "--header", f"Host: {service.host}", "http://127.0.0.1/scheme")
+    for node in service.cluster.reachable:
+        expect(f"the scheme at a task, by {node}", service.cluster.on(node, *words).strip(), "https")
+
+
 def without_profile(service: "Service") -> None:
     for task in service.tasks():
         privileges = task["Spec"]["ContainerSpec"].get("Privileges", {})

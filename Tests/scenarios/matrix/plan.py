@@ -70,6 +70,7 @@ class Case:
 PLAIN_CASES = [
     Case.parse("single:volume,port,route,constraint,no-backup"),
     Case.parse("replicated:volume-options,port,healthcheck,constraint,expose"),
+    Case.parse("replicated:https,port,healthcheck,constraint"),
     Case.parse("replicated-job:schedule,environment,no-defaults"),
 ]
 
@@ -91,6 +92,8 @@ def all_pairs(seed: int, limit: int | None = None) -> list[Case]:
     names.remove("no-backup")
     # So have the keys that leave a lone service's spec as it is.
     names = [name for name in names if name not in ("expose", "no-defaults")]
+    # So has TLS to the tasks, which would replace the usual protocol in most cases with a route.
+    names.remove("https")
     smallest = [
         case for mode in Mode for pair in itertools.combinations_with_replacement(names, 2)
         if (case := Case.of(mode, set(pair))).is_valid]

@@ -269,6 +269,8 @@ NETWORK = [
             check=effects.routed, modes=SERVICES, traits=Trait.ROUTED | Trait.AWAITED),
     Setting("allow", "swarm.http.allow", {"x-http": {"allow": "10.213.0.0/16"}}, check=effects.refuses_loopback,
             modes=SERVICES, needs="route"),
+    Setting("https", "swarm.http.protocol", {"x-http": {"protocol": "https"}}, check=effects.reaches_by_tls,
+            modes=SERVICES, needs="route", excludes="allow"),
     Setting("canary", "swarm.canary", {"x-canary": {"share": "50%", "promote_after": "3s", "max_latency": "1000x"}},
             modes=(Mode.REPLICATED,), needs="route", excludes="host-port one-per-node sticky"),
     Setting("sleep", "swarm.sleep", {"x-sleep": "1h"}, modes=SCALABLE, needs="route",

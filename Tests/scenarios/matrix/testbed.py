@@ -43,6 +43,8 @@ def add_program(archive: str, tag: str) -> None:
         data.type, data.uid, data.gid, data.mode = tarfile.DIRTYPE, 1000, 1001, 0o775
         image.addfile(data)
         files = {f"matrix/probes/{name}": row.probe[0] for name, row in SETTINGS.items() if row.probe}
+        key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "-")
+        files["matrix/tls.pem"] = run("openssl", "req", "-x509", *key, "-subj", "/CN=m", stderr=subprocess.PIPE).stdout
         for path, text in (files | {"data/file": "image", "seeded/file": "image", "matrix/tag": f"{tag}\n"}).items():
             content = text.replace("@N@", "${NUMBER}").encode()
             entry = tarfile.TarInfo(path)

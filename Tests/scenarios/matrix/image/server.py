@@ -1,4 +1,4 @@
-"""Answers HTTP and UDP on PORT with VERSION. On a signal it answers the clients that have connected, and exits.
+"""Answers HTTP(S) and UDP on PORT with VERSION. On a signal it answers the clients that have connected, and exits.
 
 LISTEN replaces the TCP port with any number of ADDRESS:PORT, which open after DELAY seconds.
 """
@@ -11,8 +11,21 @@ import time
 PORT = int(os.environ["PORT"])
 VERSION = os.environ["VERSION"].encode()
 REQUEST_TIMEOUT_SECONDS = 5
+HEAD = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nConnection: close\r\n\r\n"
+TLS_HANDSHAKE = b"\x16"
 # Connections that stay open until the program exits, because their clients have sent "idle" or asked for /stream.
 idle: list[socket.socket] = []
+
+
+def answer_by_tls(plain: socket.socket) -> None:
+    # The import is slow, and few tasks need it.
+    import ssl
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain("/matrix/tls.pem")
+    with context.wrap_socket(plain, server_side=True) as peer:
+        body = b"https" if peer.recv(65536).startswith(b"GET /scheme ") else VERSION
+        peer.sendall(HEAD % len(body) + body)
 
 
 def answer(listener: socket.socket) -> None:
@@ -20,6 +33,9 @@ def answer(listener: socket.socket) -> None:
     with peer:
         peer.settimeout(REQUEST_TIMEOUT_SECONDS)
         try:
+            if peer.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
+                answer_by_tls(peer)
+                return
             request = peer.recv(65536)
             if request == b"idle":
                 idle.append(peer.dup())
@@ -28,8 +44,7 @@ def answer(listener: socket.socket) -> None:
                 idle.append(peer.dup())
                 peer.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\ndata: open\n\n")
             elif request:
-                head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nConnection: close\r\n\r\n" % len(VERSION)
-                peer.sendall(head + VERSION)
+                peer.sendall(HEAD % len(VERSION) + VERSION)
         except OSError:
             pass
 
