@@ -136,6 +136,19 @@ class FailedImages(UpdateCase):
         super().setUpClass()
         cls.forge = cls.start_forge()
 
+    def test_an_image_that_its_hook_could_not_pull_has_not_failed(self) -> None:
+        self.publish("one")
+        self.release(**{"x-pre-deploy": "echo migrated"})
+        self.publish("two", architecture=self.registry.config["architecture"])
+        # The registry still answers for the index, but not for the image's blobs.
+        links = self.registry.log.parent / f"data/docker/registry/v2/repositories/{self.name}/_layers"
+        hidden = links.rename(self.registry.log.parent / "hidden")
+        self.fails_with("x-pre-deploy failed", self.update)
+        self.assertNotIn("Skipped", self.outdated())
+        hidden.rename(links)
+        self.update()
+        self.assertEqual(self.page(), "two")
+
     def test_a_commit_keeps_the_running_image_and_a_user_is_warned(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF}

@@ -145,7 +145,8 @@ class ProviderFaults(ProviderCase):
             self.notify("mail", url)
             self.fails_with(reason, self.swarmctl, "notify", "test", "mail")
             self.assert_kept_secret()
-        self.fails_with("needs a password", self.notify, "mail", f"smtp://ops@{self.host_address}?{ADDRESSES}")
+        url = f"smtp://ops@{self.host_address}?{ADDRESSES}"
+        self.fails_with("needs a password", self.swarmctl, "notify", "add", "mail", url)
         self.assertEqual([box.received for box in boxes.values()], [[]] * 4)
         for url, box in [(f"smtps://{server}?", boxes[465]), (f"smtp://{self.host_address}?tls=none&", relay)]:
             self.notify("mail", url + ADDRESSES)
