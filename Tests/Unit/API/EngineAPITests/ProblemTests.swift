@@ -93,6 +93,7 @@ private struct ProblemScene {
     func `A silent route names its protocol`(word: String, isSilent: Bool, isNamed: Bool) throws {
         var scene = ProblemScene()
         scene.service.spec.labels.merge(["swarm.http": "a.test", "swarm.http.protocol": word]) { $1 }
+        scene.service.spec.task.httpPorts = [80]
         let route = try #require(scene.service.spec.httpRoutes.first)
         scene.nodes[0].description?.frontDoor.failingRoutes = [
             RouteFault(service: "web", route: UInt64(route.number), since: ProblemScene.time(1), isSilent: isSilent)
