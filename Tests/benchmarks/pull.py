@@ -5,6 +5,7 @@ registry. Alternates between swarmd, swarmd with --layer-images, and Docker's da
 
 The layers contain files from this machine's /usr, compressed with gzip as Docker does. Each daemon has its own registry
 with the same files. ROUNDS (5) sets the pulls per daemon, and FOLDER the location of the files (below /var/tmp).
+baseline.py describes BASELINE and PEERS.
 """
 import hashlib
 import http.client
@@ -19,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from baseline import compare, find_sides
+from baseline import WITH_PEERS, compare, find_sides
 from cluster import median, refuse_memory, setting, spread, status_kb, table
 from daemons import Missing, remove_cgroups, start_docker, start_swarm
 
@@ -231,7 +232,8 @@ def measure(sides, folder):
     daemons = {
         side.label(f"docker pull, {' '.join(['swarmd', *options])}"): start_swarm(side.programs, folder, side.file(name), options, beside)
         for name, options in (("swarm", []), ("images", ["--layer-images"])) for side in sides}
-    daemons["docker pull, dockerd"] = start_docker(folder, beside)
+    if WITH_PEERS:
+        daemons["docker pull, dockerd"] = start_docker(folder, beside)
     try:
         subjects = {}
         for name, daemon in daemons.items():
@@ -254,9 +256,9 @@ def measure(sides, folder):
 
 
 def main():
-    sides = find_sides()
+    sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "dockerd", "docker-registry"]:
+    for name in ["docker", "docker-registry"] + ["dockerd"] * WITH_PEERS:
         if not shutil.which(name):
             sys.exit(f"pull.py: there is no {name} here: make bench-deps, and Docker's client")
     # Stop the daemons on SIGTERM too.
