@@ -30,6 +30,7 @@ DOCKER_CLIENTS = ROOT / ".build/docker-clients"
 DOCKER = shutil.which(DOCKER_CLIENTS / "usr/bin/docker") or shutil.which("docker")
 # Every lab is in a network namespace of its own, so all can have the same addresses.
 PREFIX = "10.213.70"
+IPV6_PREFIX = "fd99:22"
 REQUEST_SECONDS = 10
 NUMBERS = itertools.count(100)
 
@@ -77,8 +78,12 @@ class LabCase(unittest.TestCase):
     docker_program = DOCKER
     # A test's measurements, which the runner prints when it passes.
     figures = ""
-    # For `swarmctl lab up`.
+    # For `swarmctl lab up`, such as "--no-cluster", or the `program_options` of a release.
     lab_options: tuple[str, ...] = ()
+    # With IPV6_PREFIX, the hosts have no IPv4 address.
+    prefix = PREFIX
+    # After the last test, a busy thread in an idle daemon fails the class.
+    checks_rest = False
     # The network in which the cluster is formed; by default a flat one.
     profile: NetworkProfile | None = None
     # The address at which nodes and containers reach a server of the test.
@@ -98,10 +103,12 @@ class LabCase(unittest.TestCase):
         (work / ".docker/cli-plugins").symlink_to(DOCKER_CLIENTS / "config/cli-plugins")
         if cls.is_in_memory:
             run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
-        lab = Lab(cls.programs, cls.managers, cls.workers, f"/run/{work.name}", PREFIX, cls.lab_options)
+        lab = Lab(cls.programs, cls.managers, cls.workers, f"/run/{work.name}", cls.prefix, cls.lab_options)
         cls.lab = cls.enterClassContext(lab)
         cls.bed, cls.nodes = Testbed(lab, work), lab.nodes
         cls.addClassCleanup(cls.bed.check_for_crashes)
+        if cls.checks_rest:
+            cls.addClassCleanup(cls.bed.control, "check")
         if cls.profile:
             cls.profile.apply(cls.bed)
 

@@ -80,6 +80,11 @@ def processes(name, like):
     return found
 
 
+def program_options(programs):
+    """The options with which `lab up` and `lab start` take swarmd and container-init from a folder."""
+    return tuple(f"--{name}={os.path.abspath(programs)}/{name}" for name in ("swarmd", "container-init"))
+
+
 class Lab:
     """`swarmctl lab up` with a small image on every node; `with` takes it down again."""
 

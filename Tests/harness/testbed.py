@@ -28,8 +28,10 @@ class Testbed:
     def reachable(self) -> list[str]:
         return [node for node in self.lab.nodes if node not in self.lost]
 
-    def address(self, node: str) -> str:
-        return f"{self.lab.prefix}.{10 + int(node[1:])}"
+    def address(self, host: str) -> str:
+        """The address of a node, or of the hosts `outside` and `registry`."""
+        number = {"outside": 2, "registry": 3}.get(host) or 10 + int(host[1:])
+        return f"{self.lab.prefix}{'::' if ':' in self.lab.prefix else '.'}{number}"
 
     def socket(self, node: str = MANAGER) -> str:
         return f"unix://{self.lab.folder}/{node}/swarm.sock"
