@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import unittest
 from pathlib import Path
 from typing import NamedTuple
 
@@ -12,7 +13,6 @@ from .lab import ROOT
 BUILT = ROOT / ".build/release-archives"
 # A cache with the same layout, which several checkouts can share.
 RELEASED = ROOT.parent / "shared/released"
-# The lab's tests unpack to the same place.
 UNPACKED = ROOT / ".build/released"
 ARCHIVE = "programs.tar.xz"
 PROGRAMS = ("swarmd", "swarmctl", "container-init")
@@ -60,6 +60,14 @@ def unpack(commit: str) -> Path:
 
 def version(commit: str) -> list[int]:
     return [int(number) for release in LISTED if release.commit == commit for number in release.version.split(".")]
+
+
+def programs(version: str) -> Path:
+    """The folder of a release's programs. Skips the test, or from `setUpClass` its class, if they are not built."""
+    commit = {release.version: release.commit for release in LISTED}[version]
+    if commit not in archives():
+        raise unittest.SkipTest(f"it needs `make old-releases VERSIONS={version}`")
+    return unpack(commit)
 
 
 def find(name: str) -> Path | None:

@@ -12,8 +12,6 @@ DATA = "/var/lib/postgresql/data"
 OTHER = {"n1": "n2", "n2": "n1"}
 # Each task appends a line, so the file shows how many have started on this folder.
 COUNT = "echo start >>/d/log"
-# The commit of 0.6.0.
-RELEASE = "52b756db"
 
 
 class DiskCase(LabCase):
@@ -363,11 +361,10 @@ class BoundDatabases(DatabaseCase):
 
 
 @slow
-@unittest.skipUnless(RELEASE in releases.archives(), f"there is no release 0.6.0 in {releases.RELEASED}")
 class FoldersThroughAnUpgrade(DatabaseCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(RELEASE)
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.6.0")
         super().setUpClass()
 
     def upgrade(self, node: str) -> None:

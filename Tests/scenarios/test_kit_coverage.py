@@ -8,8 +8,6 @@ from typing import Any
 from harness import IMAGE, LabCase, eventually, releases, slow
 from harness.forge import Repository
 
-# The commit of 0.6.0.
-RELEASE = "52b756db"
 PASSWORD = {"RESTIC_PASSWORD": "of-the-test"}
 # The first file is never behind the second, and at most one line ahead.
 LEDGER = "while :; do echo >>/first/lines; echo >>/second/lines; usleep 1000; done"
@@ -193,13 +191,12 @@ class KitOverTime(CoverageCase):
 
 
 @slow
-@unittest.skipUnless(RELEASE in releases.archives(), f"there is no release 0.6.0 in {releases.RELEASED}")
 class KitThroughAnUpgrade(CoverageCase):
     workers, budget_seconds = 1, 200
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(RELEASE)
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.6.0")
         super().setUpClass()
 
     def test_kit_needs_all_nodes_and_then_covers_older_data(self) -> None:

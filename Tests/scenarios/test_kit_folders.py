@@ -12,8 +12,6 @@ from harness import IMAGE, ROOT, releases, slow
 from test_kit_coverage import LEDGER, PASSWORD, CoverageCase, writer
 from test_total_loss import LossCase
 
-# The commit of 0.7.0.
-RELEASE = "8d358f0a"
 PROJECT = "com.docker.compose.project.working_dir"
 DATABASE = "/var/lib/postgresql/data"
 CLIENTS = ROOT / ".build/docker-clients"
@@ -165,13 +163,12 @@ class DeployersFolders(FolderCase):
 
 
 @slow
-@unittest.skipUnless(RELEASE in releases.archives(), f"there is no release 0.7.0 in {releases.RELEASED}")
 class FoldersOfAnEarlierKit(FolderCase):
     budget_seconds = 200
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(RELEASE)
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.7.0")
         super().setUpClass()
 
     def test_nothing_new_is_uploaded_before_a_yes(self) -> None:
@@ -196,13 +193,12 @@ class FoldersOfAnEarlierKit(FolderCase):
 
 
 @slow
-@unittest.skipUnless(RELEASE in releases.archives(), f"there is no release 0.7.0 in {releases.RELEASED}")
 class LossWithAnEarlierKit(FolderCase):
     budget_seconds = 300
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(RELEASE)
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.7.0")
         super().setUpClass()
 
     def test_its_backups_restore_the_cluster_and_then_the_stack(self) -> None:

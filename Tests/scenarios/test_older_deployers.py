@@ -6,8 +6,6 @@ from pathlib import Path
 
 from harness import IMAGE, LabCase, Result, releases, slow, wait_for
 
-# A search by version would unpack all releases.
-COMMITS = {"0.5.0": "3d58e7b6", "0.6.0": "52b756db", "0.7.0": "8d358f0a"}
 HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
 PROXY = """
 defaults
@@ -26,9 +24,7 @@ WEB = "[ $$V != broken ] || exit 1; { [ -e /test/up ] || echo early; echo web $$
 
 
 def release(version: str = "0.5.0") -> Path:
-    if COMMITS[version] not in releases.archives():
-        raise unittest.SkipTest(f"there is no release {version} in {releases.RELEASED}")
-    return releases.unpack(COMMITS[version])
+    return releases.programs(version)
 
 
 class DeployerCase(LabCase):

@@ -2,8 +2,8 @@
 
 from harness import CLIENTS, IMAGE, LabCase, eventually, releases, slow
 
-# 0.5.0, whose swarmctl declares no more than its spec.
-RELEASE = "3d58e7b6"
+# Its swarmctl declares no more than its spec.
+RELEASE = "0.5.0"
 STICKY = {"x-sticky": True}
 
 
@@ -22,9 +22,7 @@ class DeclaredProtection(LabCase):
         return self.bed.get(f"/services/{self.name}_db")["Spec"]["Labels"].get("swarm.sticky")
 
     def deploy_with_release(self, file: dict) -> None:
-        if RELEASE not in releases.archives():
-            self.skipTest(f"{releases.RELEASED} lacks {RELEASE}")
-        release = releases.unpack(RELEASE)
+        release = releases.programs(RELEASE)
         words = ["stack", "deploy", "--detach", "--resolve-image=never", "-c", self.write("old.yml", file), self.name]
         self.execute(release / "swarmctl", "-H", self.bed.socket("n1"), *words)
 

@@ -20,6 +20,7 @@ import traceback
 import urllib.request
 from http.client import HTTPException
 from pathlib import Path
+from unittest import SkipTest
 from urllib.parse import urljoin
 
 sys.dont_write_bytecode = True
@@ -27,26 +28,21 @@ sys.path.append(str(Path(__file__).resolve().parents[2]))
 import mixed  # noqa: E402
 import push  # noqa: E402
 import release  # noqa: E402
+from harness import releases  # noqa: E402
 from harness.guides import Command, File, follow, read_page  # noqa: E402
-from harness.releases import PROGRAMS, archives, unpack  # noqa: E402
 from lab import COMMAND_SECONDS, NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
 
-RELEASE = "c20d232a"
 WORK = Path(".build/machines").resolve()
 THREE = ("root@a", "root@b", "root@c")
 REQUESTS_PER_SECOND = 50
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-class Skipped(Exception):
-    pass
-
-
 class Packages:
     """The packages of a folder of programs. They are kept until the programs or deploy/ change."""
 
     def __init__(self, name, programs):
-        inputs = [programs / program for program in PROGRAMS] + sorted(Path("deploy").rglob("*"))
+        inputs = [programs / program for program in releases.PROGRAMS] + sorted(Path("deploy").rglob("*"))
         state = hashlib.sha256(str([(path.name, path.stat().st_mtime_ns) for path in inputs]).encode()).hexdigest()
         folder = WORK / name
         if not (folder / state).exists():
@@ -68,9 +64,7 @@ def today():
 
 
 def released():
-    if RELEASE not in archives():
-        raise Skipped("it needs `make old-releases VERSIONS=0.3.0`")
-    return Packages("released", unpack(RELEASE))
+    return Packages("released", releases.programs("0.3.0"))
 
 
 def has(output, *texts):
@@ -534,7 +528,7 @@ def push_speed():
 
 def signed_release():
     if not shutil.which("docker") or not shutil.which("gpg"):
-        raise Skipped("docker or gpg is missing: make package-deps bench-deps")
+        raise SkipTest("docker or gpg is missing: make package-deps bench-deps")
     with Lab(options.programs, "ab") as lab:
         release.publish(lab, options.programs)
         release.changed_files(lab["a"])
@@ -545,7 +539,7 @@ def signed_release():
 
 def two_architectures():
     if os.uname().machine != "x86_64":
-        raise Skipped("only x86-64 can pose as i686")
+        raise SkipTest("only x86-64 can pose as i686")
     with Lab(options.programs, "ab") as lab:
         mixed.reported_architecture(lab, today().deb)
 
@@ -633,11 +627,11 @@ def main():
         start = time.monotonic()
         try:
             if missing:
-                raise Skipped(f"{', '.join(missing)} is missing: make test-deps")
+                raise SkipTest(f"{', '.join(missing)} is missing: make test-deps")
             test()
             print(f"ok {test.__name__}, {time.monotonic() - start:.0f} s")
             marks.append("")
-        except Skipped as reason:
+        except SkipTest as reason:
             print(f"skipped: {test.__name__}: {reason}")
             marks.append("<skipped/>")
         except Exception:
