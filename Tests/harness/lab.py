@@ -148,8 +148,8 @@ class Lab:
         peer.close()
         return int.from_bytes(credentials[:4], "little")
 
-    def weigh_by_nodes(self):
-        """Gives the lab's cgroup the default CPU weight once for each node. Call when the cluster has formed.
+    def weigh_by_nodes(self, times=1):
+        """Gives the lab's cgroup the default CPU weight `times` for each node. Call when the cluster has formed.
 
         On real machines, each node's containers, proxy and network process have that weight against other programs. In
         a lab, all nodes share it.
@@ -164,7 +164,7 @@ class Lab:
         ):
             if os.path.exists(path):
                 with open(path, "w") as file:
-                    file.write(str(weight * len(self.nodes)))
+                    file.write(str(times * weight * len(self.nodes)))
 
     def supervisors(self):
         return processes("container-init", self.daemon("n1"))
