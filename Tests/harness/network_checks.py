@@ -11,8 +11,12 @@ from .lab import PYTHON
 # The image and command of a container that answers each request with its host name.
 SERVE = "mkdir -p /www; hostname > /www/index.html; exec httpd -f -p 80 -h /www"
 SERVER = (IMAGE, "sh", "-c", SERVE)
+# With VERSION set, it has to load something before it listens.
+SLOW_SERVER = (IMAGE, "sh", "-c", f'[ -z "$VERSION" ] || sleep 0.3; {SERVE}')
 SLEEPER = (IMAGE, "sleep", "1000")
 CURL = ("curl", "-sS", "-m", "2")
+# The exit code of curl for a refused connection.
+CURL_REFUSED = 7
 
 
 def url(address: str, port: int = 80) -> str:
@@ -27,12 +31,35 @@ class NetworkCase(HostCase):
     def update_service(self, name: str, *words: object, **options: Any) -> Result:
         return self.swarmctl("service", "update", "--no-resolve-image", *words, name, **options)
 
+    def start_container(self, node: str, name: str, *words: object) -> int:
+        """Runs a plain container, and returns its first process in the lab's pid namespace."""
+        self.swarmctl("run", "--detach", "--init", "--name", name, *words, node=node)
+        return int(self.bed.get(f"/containers/{name}/json", node)["State"]["Pid"])
+
+    def in_container(self, node: str, name: str, script: str, **options: Any) -> Result:
+        return self.swarmctl("exec", name, "sh", "-c", script, node=node, **options)
+
     def resolve(self, name: str, node: str, pid: int | str, kind: str = "A") -> set[str]:
         """The addresses of a name in a container's network namespace. Fails if the resolver does."""
         dig = ("dig", "+time=2", "+tries=1", "+noall", "+answer", "+comments", "@127.0.0.11", name, kind)
         answer = self.on(node, *in_network_of(pid), *dig).stdout
         self.assertRegex(answer, "status: (NOERROR|NXDOMAIN)", f"{name} on {node}")
         return set(re.findall(rf"\sIN\s+{kind}\s+(\S+)", answer))
+
+    def await_addresses(self, name: str, count: int, node: str, pid: int, seconds: float = 30) -> set[str]:
+        """Waits until a name has that many addresses in a container's network namespace."""
+
+        def addresses() -> set[str]:
+            found = self.resolve(name, node, pid)
+            self.assertEqual(len(found), count, f"{name} on {node}: {found}")
+            return found
+
+        return set(eventually(addresses, seconds))
+
+    def count_servers(self, address: str, node: str, pid: int) -> int:
+        """How many tasks of SERVER answer 16 requests from a container's network namespace. None may fail."""
+        ask = f"for i in $(seq 16); do {' '.join(CURL)} '{url(address)}'; done"
+        return len(set(self.on(node, *in_network_of(pid), "sh", "-ec", ask).text.splitlines()))
 
     def port_answers(self, address: str, port: int, host: str = "outside") -> bool:
         """Whether an HTTP server answers a new connection from a host."""
