@@ -3,6 +3,7 @@ enum Request: Equatable {
     case seeds(first: UInt64, count: UInt64, stopsAtFailure: Bool)
     case one(seed: UInt64, faultSeconds: Int?, isTraced: Bool, mutant: String?)
     case kinds(count: UInt64)
+    case history(path: String)
     /// Runs a share of the seeds for the parent process.
     case worker(first: UInt64, count: UInt64)
     case help
@@ -21,10 +22,12 @@ extension Request {
                          [--fault-seconds N]            with a phase of faults of that length
                          [--mutant NAME]                with a deliberate bug, in the build of `make simulate-mutants`
                simulator --kinds COUNT                  list the first seeds, each with what it is about
+               simulator --history FILE                 check that a real cluster's history is linearizable
 
         Exit codes: 0 all is well, 1 something happened that must never happen, 2 something did not happen that must
         happen when nothing fails any more, 3 a fault, a directive or a checker's case did not occur in 1,000 seeds or
-        more, 4 the program itself crashed, 64 wrong arguments, 71 the system gives no process or pipe for a worker.
+        more, 4 the program itself crashed, 64 wrong arguments, 65 an unreadable history, 71 the system gives no process
+        or pipe for a worker.
         """
 
     init(_ arguments: [String]) throws(UsageError) {
@@ -53,6 +56,12 @@ extension Request {
             case "--kinds":
                 guard arguments.count == 2 else { throw UsageError(description: "--kinds takes only a number") }
                 self = .kinds(count: try number(argument))
+                return
+            case "--history":
+                guard arguments.count == 2, let path = rest.popFirst() else {
+                    throw UsageError(description: "--history takes only a file")
+                }
+                self = .history(path: path)
                 return
             case "--mutant":
                 mutant = rest.popFirst()

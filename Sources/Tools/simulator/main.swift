@@ -5,6 +5,8 @@ import Simulation
 /// Exit codes from sysexits.h. Those for seed and campaign results are in ``CampaignReport``.
 enum ExitCode {
     static let usage: Int32 = 64
+    /// EX_DATAERR.
+    static let data: Int32 = 65
     /// EX_OSERR.
     static let resources: Int32 = 71
 }
@@ -26,6 +28,17 @@ func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
     }
 }
 
+func checkHistory(at path: String) -> Int32 {
+    do {
+        let problem = try RecordedHistory(path: path).problem
+        print(problem ?? "the history is linearizable")
+        return problem == nil ? 0 : CampaignReport.Failure.safety.rawValue
+    } catch {
+        print("simulator: cannot read the history \(path): \((error as? UsageError)?.description ?? "\(error)")")
+        return ExitCode.data
+    }
+}
+
 func run(withMutant name: String, _ body: () -> Int32) throws(UsageError) -> Int32 {
     #if MUTANTS
         Mutants.choose(name)
@@ -43,6 +56,7 @@ do throws(UsageError) {
     switch try Request(Array(CommandLine.arguments.dropFirst())) {
     case .help: print(Request.usage)
     case .worker(let first, let count): SeedRunner.run(first: first, count: count)
+    case .history(let path): exit(checkHistory(at: path))
     case .kinds(let count):
         for seed in (0...count).dropFirst() { print(seed, SimulationOptions(seed: seed).kind.rawValue) }
     case .one(let seed, let faultSeconds, let isTraced, let mutant?):
