@@ -2,7 +2,7 @@ import Testing
 
 @testable import DoorProxy
 
-/// Which hosts and routes get the rules against tunnels and ambiguous spellings. `FrontDoorTests` runs the rules.
+/// Which hosts and routes get the rules against tunnels and ambiguous spellings. The scenario `RelayedDoor` runs them.
 @Suite struct ProxyAmbiguityTests {
     /// The route 1 is all of `a.test`. The route 2 is its `/Admin`, with the given settings.
     private func configuration(_ second: [String: String], _ others: [String: String] = [:]) throws
