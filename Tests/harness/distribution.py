@@ -8,7 +8,7 @@ import uuid
 from typing import Any
 
 from .case import IMAGE, LabCase
-from .commands import wait_for
+from .commands import run, wait_for
 from .forge import MANIFEST_TYPE, digest
 
 INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
@@ -18,24 +18,22 @@ SERVE = "echo $1 >/www/index.html; trap 'exit 0' TERM; httpd -f -h /www & wait"
 CRASH = "echo 'error: this release is broken' >&2; exit 1"
 
 
-class Distribution:
-    """Runs until the lab ends. All images have the layers of IMAGE, and differ in their commands."""
+class RegistryServer:
+    """An empty registry that runs until the lab ends. With an account, it requires that user and password."""
 
-    def __init__(self, case: type[LabCase]) -> None:
-        self.host, folder = f"{case.lab.prefix}.3:{PORT}", case.bed.work / "distribution"
+    def __init__(self, case: type[LabCase], port: int = PORT, account: tuple[str, str] | None = None) -> None:
+        self.host, folder = f"{case.bed.address('registry')}:{port}", case.bed.work / f"distribution-{port}"
         self.log = folder / "log"
         folder.mkdir()
         storage = {"filesystem": {"rootdirectory": str(folder / "data")}}
-        settings = {"version": 0.1, "storage": storage, "http": {"addr": f":{PORT}"}}
+        settings = {"version": 0.1, "storage": storage, "http": {"addr": f":{port}"}}
+        if account:
+            run("htpasswd", "-Bbc", folder / "htpasswd", *account)
+            settings["auth"] = {"htpasswd": {"realm": "lab", "path": str(folder / "htpasswd")}}
         (folder / "config.yml").write_text(json.dumps(settings))
         start = f"cd {shlex.quote(str(folder))} && docker-registry serve config.yml >log 2>errors &"
         case.bed.on("registry", "sh", "-c", f"({start}) >/dev/null 2>&1")
         wait_for("the registry answers", self.answers)
-        case.lab.on("n1", "tag", IMAGE, f"{self.host}/base:1")
-        case.lab.on("n1", "push", f"{self.host}/base:1")
-        accepted = f"{MANIFEST_TYPE}, application/vnd.docker.distribution.manifest.v2+json"
-        self.manifest = json.load(self.call("GET", "/v2/base/manifests/1", Accept=accepted))
-        self.config = json.load(self.call("GET", f"/v2/base/blobs/{self.manifest['config']['digest']}"))
 
     def call(self, method: str, place: str, body: bytes | None = None, **headers: str) -> Any:
         url = place if place.startswith("http") else f"http://{self.host}{place}"
@@ -43,9 +41,22 @@ class Distribution:
         return direct.open(urllib.request.Request(url, body, headers, method=method), timeout=30)
 
     def answers(self) -> bool:
-        with contextlib.suppress(OSError):
-            return bool(self.call("GET", "/v2/").read())
+        # Unlike /v2/, the root needs no account.
+        with contextlib.suppress(OSError), self.call("GET", "/"):
+            return True
         return False
+
+
+class Distribution(RegistryServer):
+    """All images have the layers of IMAGE, which is there as `base:1`, and differ in their commands."""
+
+    def __init__(self, case: type[LabCase]) -> None:
+        super().__init__(case)
+        case.lab.on("n1", "tag", IMAGE, f"{self.host}/base:1")
+        case.lab.on("n1", "push", f"{self.host}/base:1")
+        accepted = f"{MANIFEST_TYPE}, application/vnd.docker.distribution.manifest.v2+json"
+        self.manifest = json.load(self.call("GET", "/v2/base/manifests/1", Accept=accepted))
+        self.config = json.load(self.call("GET", f"/v2/base/blobs/{self.manifest['config']['digest']}"))
 
     def publish(self, image: str, text: str = "", script: str = SERVE, architecture: str = "") -> str:
         """Moves REPOSITORY:TAG to a new image, and returns its digest. An architecture puts it into an index."""
