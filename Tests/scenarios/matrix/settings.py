@@ -353,7 +353,7 @@ ALWAYS_SET = (
 # Fields and labels without a row, and the reason.
 WITHOUT_ROW = {
     "swarm.sock": "the name of a socket, not a label",
-    "RegistryAuth.username RegistryAuth.password": "they need a registry: RegistryTests",
+    "RegistryAuth.username RegistryAuth.password": "they need a registry: test_image_distribution.py",
     "GenericResource.names": "only nodes declare names",
     "HostSettings.realtime_runtime": "it takes from a budget of the whole machine, which tests must not change",
     "TaskSpec.confined Placement.avoids_managers": "the API sets them for deployers: test_teams.py",
