@@ -28,7 +28,7 @@ class StackLifeCycle(AppCase):
 
     def assert_unlisted(self, name: str, *kinds: str) -> None:
         for kind in kinds:
-            self.assertNotIn(name, self.swarmctl(kind, "ls").text, kind)
+            self.assertNotIn(name, self.swarmctl(kind, "ls", "--format={{.Name}}").text, kind)
 
     def test_stack_redeploys_idempotently_rolls_on_changes_and_is_removed(self) -> None:
         web = IDLE | {"command": ["sh", "-c", "cat /settings /run/secrets/key; exec sleep 1000"], "networks": ["front"]}
