@@ -357,7 +357,7 @@ WITHOUT_ROW = {
     "GenericResource.names": "only nodes declare names",
     "HostSettings.realtime_runtime": "it takes from a budget of the whole machine, which tests must not change",
     "TaskSpec.confined Placement.avoids_managers": "the API sets them for deployers: test_teams.py",
-    "swarm.backup swarm.standby": "labels of volumes: VolumeBackupTests, test_standby_copies.py",
+    "swarm.backup swarm.standby": "labels of volumes: test_volume_backups.py, test_standby_copies.py",
     "swarm.shared-volumes": "it relates two services: VolumeRivalsTests",
     "swarm.http.forward-auth": "it relates two services: test_enforcement.py",
     "swarm.http-option": "they show only in HTTP answers: test_route_options.py",
