@@ -90,6 +90,11 @@ class LabCase(unittest.TestCase):
     host_address = f"{PREFIX}.1"
     # Set by the runner.
     programs: Path
+    # Set by `setUpClass`.
+    lab: Lab
+    bed: Testbed
+    nodes: list[str]
+    image_archive: Path
 
     @classmethod
     def setUpClass(cls) -> None:
