@@ -121,14 +121,11 @@ class ManagerCase(NetworkCase):
             found.add(Process(task.id, container, task.pid, int(start)))
         return found
 
-    def await_task_on_each_node(self, service: str) -> None:
-        self.becomes(lambda: {task.node for task in self.running_tasks(service)}, set(self.ready_ids()))
-
     def keep_steady(self) -> None:
         """Ensures that each ready node has a task of the service `steady`, which stays for later tests."""
         if not any(service["Spec"]["Name"] == "steady" for service in self.bed.get("/services")):
             self.create_service("steady", "--mode=global", IMAGE, "sleep", "100000")
-        self.await_task_on_each_node("steady")
+        self.becomes(lambda: {task.node for task in self.running_tasks("steady")}, set(self.ready_ids()))
 
     def await_session(self, node: str) -> None:
         """Waits until a restarted node has a new session with the leader, without which no new task reaches it."""
