@@ -1,6 +1,7 @@
 """Requests at a constant rate, and the step of the test during which one was lost."""
 
 import json
+import os
 import queue
 import subprocess
 import threading
@@ -35,7 +36,7 @@ class Diary:
 class Load:
     """Runs web-load.py on a host of the lab; a thread reads its output."""
 
-    def __init__(self, lab, host, rate, ways, diary, inside=None, reuses_ports=False):
+    def __init__(self, lab, host, rate, ways, diary, inside=None, reuses_ports=False, hang_seconds=None):
         lab.weigh_by_nodes()
         enter = ["nsenter", f"--net=/proc/{inside}/ns/net", "--"] if inside else []
         arguments = [*(["--reuse-ports"] if reuses_ports else []), str(rate), *ways]
@@ -44,6 +45,7 @@ class Load:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
+            env=os.environ | ({"HANG_SECONDS": str(hang_seconds)} if hang_seconds else {}),
         )
         # Lanes per route: new connections, keep-alive connections, and optionally reused client ports.
         self.diary, self.totals, self.lanes = diary, queue.Queue(), (3 if reuses_ports else 2) * len(ways)

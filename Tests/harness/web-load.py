@@ -8,7 +8,8 @@ requests. There are no retries. Each request starts on schedule, regardless of t
 
 A request fails if its name does not resolve, its connection is refused or reset, or its response is truncated or not
 200. It hangs if it has neither failed nor been answered after HANG_SECONDS; time in which this program had no CPU does
-not count. In both cases it is lost.
+not count. In both cases it is lost. The environment may set HANG_SECONDS. A connection whose first SYN was dropped is
+only late, and counts among `lost_syns`.
 
 AGAIN=1 in the environment is for servers that close keep-alive connections without notice, as nginx does at shutdown: a
 request that gets no response byte on such a connection is retried once on a new one, as browsers do.
@@ -22,11 +23,12 @@ import errno
 import json
 import os
 import socket
+import struct
 import sys
 import time
 from collections import defaultdict, deque
 
-HANG_SECONDS = 5
+HANG_SECONDS = int(os.environ.get("HANG_SECONDS", "5"))
 TICK_SECONDS = 0.25
 KEPT_CONNECTIONS = 8
 # Each lane that reuses client ports has a range of its own, below the kernel's ephemeral ports.
@@ -102,6 +104,17 @@ async def look_up(name):
     return socket.inet_ntoa(answer[len(query) + 12:len(query) + 16])
 
 
+def has_lost_syn(peer, seconds):
+    """Whether a connection that took so long to open has lost its first SYN. A lost SYN-ACK looks like a late one.
+
+    The kernel repeats a SYN after a second, so a shorter round trip means that only a repetition arrived. A SYN that
+    the server rejects, because it has the client's port in TIME_WAIT, is repeated at once and was not lost.
+    """
+    # tcpi_rtt and tcpi_total_retrans.
+    microseconds, repetitions = struct.unpack("68xI28xI", peer.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104))
+    return repetitions > 0 and microseconds < 990_000 and seconds > 0.99
+
+
 async def ask(peer, path, headers):
     """The text of one whole answer, and whether the server keeps the connection."""
     loop = asyncio.get_running_loop()
@@ -143,7 +156,7 @@ class Lane:
         self.count_anew()
 
     def count_anew(self):
-        self.requests = self.lost = self.hung = 0
+        self.requests = self.lost = self.hung = self.lost_syns = 0
         self.slowest = self.gap = 0.0
         self.servers = set()
 
@@ -157,7 +170,11 @@ class Lane:
             address = self.addresses[0]
             self.addresses.rotate(-1)
         progress.append(f"connected to {address}")
+        begin = time.monotonic()
         peer = await self.dial(address)
+        if has_lost_syn(peer, time.monotonic() - begin):
+            self.lost_syns += 1
+            print(f"{time.strftime('%T')} {self.name}: a SYN to {address} was repeated", file=sys.stderr, flush=True)
         progress.append(f"waited for {address} at client port {peer.getsockname()[1]}")
         return peer, address
 
@@ -239,7 +256,7 @@ class Lane:
         gap = max(self.gap, time.monotonic() - self.answered_at)
         total = {"way": self.name, "requests": self.requests, "lost": self.lost, "failed": self.lost - self.hung,
                  "hung": self.hung, "slowest_s": round(self.slowest, 3), "gap_s": round(gap, 3),
-                 "pause_s": round(self.patience.pause, 3), "servers": sorted(self.servers)}
+                 "pause_s": round(self.patience.pause, 3), "lost_syns": self.lost_syns, "servers": sorted(self.servers)}
         self.count_anew()
         return total
 
