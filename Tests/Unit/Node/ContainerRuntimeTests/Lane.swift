@@ -26,8 +26,14 @@ enum Lane {
         return folder + "/container-init"
     }
 
-    private static let releasedPrograms: String? = [".build/release-archives", "../shared/released"]
-        .map { "\($0)/5b6f965/programs.tar.xz" }.first { File.exists($0) }
+    private static let releasedPrograms: String? = {
+        let releases = (try? File.readText("Tests/releases.txt"))?.split(separator: "\n")
+        guard let commit = releases?.first(where: { $0.hasPrefix("0.1.0 ") })?.split(separator: " ")[1] else {
+            return nil
+        }
+        return [".build/release-archives", "../shared/released"]
+            .map { "\($0)/\(commit)/programs.tar.xz" }.first { File.exists($0) }
+    }()
     static var hasReleasedPrograms: Bool { releasedPrograms != nil }
 
     /// The first released `container-init`, unpacked into a folder of the lane.

@@ -3,7 +3,7 @@ import Testing
 
 @testable import LaunchProtocol
 
-/// Golden bytes of version 1, as programs of commit 5b6f965 write them. They must never change: supervisors of that
+/// Golden bytes of version 1, as the programs of 0.1.0 write them. They must never change: supervisors of that
 /// release keep running under the current daemon, which reads their records.
 @Suite struct FirstVersionTests {
     /// Checks that the value encodes to the golden bytes, and that they decode to the value.
