@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -85,3 +86,20 @@ def find(name: str) -> Path | None:
             f"nor a folder with {', '.join(missing)}"
         )
     return Path(name).absolute()
+
+
+def each(since: str = "0") -> Callable[[type], None]:
+    """Replaces a class by a subclass for each release, such as `Name_0_7_0` with the `version` "0.7.0".
+
+    An optional release has one only if it is built.
+    """
+
+    def replace(template: type) -> None:
+        for release in LISTED:
+            is_meant = version(release.commit) >= [int(number) for number in since.split(".")]
+            if is_meant and (not release.is_optional or release.commit in archives()):
+                name = f"{template.__name__}_{release.version.replace('.', '_')}"
+                case = type(name, (template,), {"version": release.version, "__module__": template.__module__})
+                setattr(sys.modules[template.__module__], name, case)
+
+    return replace
