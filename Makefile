@@ -210,7 +210,7 @@ test-cluster: check-swift test-deps build ## Run the other tests that every chan
 	@Tests/harness/runners/test.sh cluster
 
 .PHONY: test-one
-test-one: ## Run the tests that match T, with the last build's programs.
+test-one: ## Run the unit tests that match T, with the last build's programs.
 	@Tests/harness/runners/test-one.sh '$(value T)'
 
 .PHONY: test-all

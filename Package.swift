@@ -7,10 +7,6 @@ let coreOnly = Context.environment["CORE_ONLY"] == "1"
 // PROGRAMS_ONLY=1 omits tests and tools, so that one `swift build` builds just the three installed programs.
 let programsOnly = Context.environment["PROGRAMS_ONLY"] == "1"
 
-// TESTS=lab declares only the lab's tests, and TESTS=unit only the others, so that one kind runs while the other compiles.
-let testKind = Context.environment["TESTS"]
-precondition([nil, "lab", "unit"].contains(testKind), "TESTS is lab or unit")
-
 let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
@@ -530,11 +526,6 @@ let shells: [Target] = [
     program("raft-bench", [argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]
 
-// Black-box tests of the built programs. They use only basic modules and the simulator's checkers.
-let labTests = Target.testTarget(
-    name: "LabTests", dependencies: ["Primitives", "LinuxSystem", "Simulation"], path: "Tests/Lab",
-    swiftSettings: settings + [Optimization.none.setting])
-
 let coreDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0")
 ]
@@ -558,9 +549,7 @@ let shellDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/swift-server/async-http-client", exact: "1.37.0"),
 ]
 
-let targets = (coreOnly ? core : core + drivers + shells + [labTests]).filter { target in
-    !target.isTest || testKind == nil || (testKind == "lab") == (target.name == labTests.name)
-}
+let targets = coreOnly ? core : core + drivers + shells
 let programs = targets.filter { target in
     guard let path = target.path else { return false }
     return target.type == .plugin || path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Tools/")

@@ -3,7 +3,9 @@
 
 import argparse
 import os
+import re
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
@@ -17,6 +19,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=Path, help="the folder with swarmd, swarmctl and container-init")
     parser.add_argument("names", nargs="*", help="only these modules, classes or tests")
+    parser.add_argument("--filter", type=re.compile, default="", help="only tests whose name has this pattern")
     parser.add_argument("--all", action="store_true", help="also the slow ones")
     parser.add_argument("--basic", action=argparse.BooleanOptionalAction, help="only those of `make test`, or the rest")
     parser.add_argument("--promise", action="store_true", help="fail where only the last release, or BASELINE, passes")
@@ -27,9 +30,10 @@ def main() -> int:
     parser.add_argument("--folder", type=Path, default=Path(__file__).parent, help="the folder with test_*.py")
     options = parser.parse_intermixed_args()
     suites = discover(options.folder.resolve(), options.names, options.all)
-    suites = [suite for suite in suites if options.basic in (None, suite.is_basic)]
+    suites = [replace(suite, tests=list(filter(options.filter.search, suite.tests))) for suite in suites]
+    suites = [suite for suite in suites if suite.tests and options.basic in (None, suite.is_basic)]
     if not suites:
-        parser.error(f"{options.folder} has no scenarios")
+        parser.error(f"{options.folder} has no such scenarios")
     if options.list:
         for suite in suites:
             print(suite.name, suite.budget_seconds)

@@ -16,7 +16,7 @@ LAB_SHARES = 6
 
 def tests() -> list[Piece]:
     script = "Tests/harness/runners/test.sh all"
-    lab, unit = frozenset({"lab.xctest"}), frozenset({"unit.xctest"})
+    lab, unit = frozenset({"simulator"}), frozenset({"unit.xctest"})
     # Tests skip without Docker's client and the other peers.
     peers = ("client-deps", "bench-deps")
     return [

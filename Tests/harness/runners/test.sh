@@ -10,22 +10,20 @@ set -u
 cd "$(dirname "$0")/../../.."
 here=Tests/harness/runners
 work=.build/test-run
-# The directory with the tests and the programs, which the tests expect next to them.
-export PROGRAMS=.build/test
-# Number of lab suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
+# Number of suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
 # needs the rest of the processors, and delay the daemons by seconds.
 lanes=${LAB_LANES:-3}
 # The commands' tests mostly wait, because swarmctl watches each new service for 6 s. So several processes share them.
 command_lanes=8
 progress_interval_seconds=60
-unit=("$PROGRAMS/unit.xctest" --testing-library swift-testing)
+unit=(.build/test/unit.xctest --testing-library swift-testing)
 long=$(grep -v '^#' $here/long-unit-tests)
 # Options that keep tests out of each `run`.
 left_out=()
 runs=${1:-} part=${2:-} share=${3:-1} shares=${4:-1}
 [ "$runs" != all ] || export SEEDS=${SEEDS:-400} SLOW_SCENARIOS=1
 mkdir -p "$work"
-rm -rf "$work"/* .build/lab-logs
+rm -rf "$work"/*
 passed=0
 failed=0
 counted=
@@ -76,7 +74,7 @@ root=
 [ "$(id -u)" = 0 ] && root=yes
 [ -n "$root" ] && $here/host-state.sh >"$work/before"
 
-build() { # build lab|unit|benchmarks PROGRAMS [COMMAND...]: KIND-build.result gets "SECONDS STATUS"
+build() { # build unit|simulator|benchmarks PROGRAMS [COMMAND...]: KIND-build.result gets "SECONDS STATUS"
     local kind=$1 programs=$2 start=$SECONDS status
     shift 2
     "$@" $here/build-tests.sh "$kind" "$programs" >"$work/$kind-build.log" 2>&1
@@ -84,19 +82,19 @@ build() { # build lab|unit|benchmarks PROGRAMS [COMMAND...]: KIND-build.result g
     echo "$((SECONDS - start)) $status" >"$work/$kind-build.result"
 }
 
-# Waits for all background jobs, and meanwhile prints the progress of this build.
-await_build() { # await_build lab|unit
+# Waits for all background jobs, and meanwhile prints the progress of the unit tests' build.
+await_unit_build() {
     local next=$SECONDS
-    until [ -e "$work/$1-build.result" ]; do
+    until [ -e "$work/unit-build.result" ]; do
         sleep 1
         [ $SECONDS -ge $next ] || continue
-        echo "compiling the $1 tests: $(grep -E '^\[[0-9]+/[0-9]+\] |^waiting for' "$work/$1-build.log" | tail -n 1 | cut -d ' ' -f 1-5)"
+        echo "compiling the unit tests: $(grep -E '^\[[0-9]+/[0-9]+\] |^waiting for' "$work/unit-build.log" | tail -n 1 | cut -d ' ' -f 1-5)"
         next=$((SECONDS + progress_interval_seconds))
     done
     wait
 }
 
-report_build() { # report_build lab|unit|benchmarks BUDGET_SECONDS: ends the run if the build has failed
+report_build() { # report_build unit|simulator|benchmarks BUDGET_SECONDS: ends the run if the build has failed
     local seconds status
     read -r seconds status <"$work/$1-build.result"
     took "$1-build" "$seconds" "$2"
@@ -107,7 +105,6 @@ report_build() { # report_build lab|unit|benchmarks BUDGET_SECONDS: ends the run
     finish
 }
 
-# The lab's tests are one module, whose build leaves a processor to the virtual machine.
 has_machine=
 [ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null && has_machine=yes
 machine() {
@@ -116,42 +113,26 @@ machine() {
     echo "$((SECONDS - start)) $?" >"$work/cgroup2.result"
 }
 
-# Prints "SUITE BUDGET LAB" for the suites that are no scenarios; one that is not in lab-budgets has 100 s.
-other_suites() {
-    # The formatter may spread a suite's declaration over several lines.
-    awk '/^@Suite/ { text = "" } text != "-" { text = text " " $0 } text ~ /^ @Suite.*[ )]struct / { print text; text = "-" }' \
-        Tests/Lab/*.swift |
-        sed -nE 's/.*\.lab\("([a-z-]+)".*struct ([^ :]+).*/\2 \1/p; t; s/.*struct ([^ :]+).*/\1 -/p' |
-        cat - <(printf '%s -\n' Matrix Machines) | while read -r name lab; do
-        read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
-        [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
-    done
-}
-
 report_suite() { # report_suite SUITE PROGRESS
-    local suite budget lab seconds status before=$failed
-    read -r suite budget lab < <(awk -v name="$1" '$1 == name' "$work/suites")
+    local suite budget seconds status before=$failed
+    read -r suite budget < <(awk -v name="$1" '$1 == name' "$work/suites")
     read -r seconds status <"$work/$suite.result"
     problems "$work/$suite.log"
     count "$work/$suite.xml"
     [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
     took "$2 $suite" "$seconds" "$budget"
     [ "$status" != 0 ] || return 0
-    [[ $suite != test_* ]] || grep -v '^✔' "$work/$suite.log" | cut -c 1-1000 | head -120
-    for log in .build/lab-logs/lab-"$lab"/*; do
-        [ -e "$log" ] || continue
-        echo "--- $log"
-        tail -n 25 "$log"
-    done
+    grep -v '^✔' "$work/$suite.log" | cut -c 1-1000 | head -120
 }
 
-lab_tests() { # lab_tests BUDGET_SECONDS OPTION...: the options choose the scenarios
+lab_tests() { # lab_tests PROGRAMS BUDGET_SECONDS OPTION...: the options choose the scenarios
     [ -n "$root" ] || { echo "skipped: the tests on clusters need root"; return; }
     local start=$SECONDS ended=0 suite total
-    Tests/scenarios/run.py "$PROGRAMS" --list "${@:2}" >"$work/scenarios" 2>"$work/list.log" || fail list
+    Tests/scenarios/run.py "$1" --list "${@:3}" >"$work/scenarios" 2>"$work/list.log" || fail list
     if [ "$runs" != basic ]; then
         $here/old-releases.py --missing
-        other_suites >>"$work/scenarios"
+        # These two make their own clusters.
+        printf '%s\n' "Matrix 450" "Machines 280" >>"$work/scenarios"
     fi
     # Those with the largest budget start first.
     sort -k 2,2nr -k 1,1 "$work/scenarios" | sed -n "$share~${shares}p" >"$work/suites"
@@ -160,9 +141,9 @@ lab_tests() { # lab_tests BUDGET_SECONDS OPTION...: the options choose the scena
     while read -r suite; do
         ended=$((ended + 1))
         report_suite "$suite" "[$ended/$total]"
-    done < <(awk '{ print $1, $2 }' "$work/suites" | xargs -r -P "$lanes" -L 1 sh -c '"$0" "$@"; echo "$1"' $here/lab-suite.sh)
+    done < <(xargs -r -a "$work/suites" -P "$lanes" -L 1 sh -c '"$0" "$@"; echo "$2"' $here/lab-suite.sh "$1")
     [ $ended = "$total" ] || { echo "✘ only $ended of $total suites have run" >"$work/suites.log" && fail suites; }
-    took "all suites on clusters" $((SECONDS - start)) "$1"
+    took "all suites on clusters" $((SECONDS - start)) "$2"
     $here/host-state.sh >"$work/after"
     # Ignore the cgroups of labs from other runs, which may disappear meanwhile.
     if diff <(grep -v /swarm-lab- "$work/before") <(grep -vxFf <(grep /swarm-lab- "$work/before") "$work/after") \
@@ -286,27 +267,26 @@ case "$runs $part" in
 "basic "?*)
     echo "testing the programs in $part; the unit tests compile meanwhile"
     build unit "$part" "${idle[@]}" &
-    PROGRAMS=$part lab_tests 700 --basic
+    lab_tests "$part" 700 --basic
     script_tests
-    await_build unit
+    await_unit_build
     report_build unit 900
     left_out=(--skip "^($(paste -sd '|' <<<"$long"))")
     unit_tests
     ;;
 "cluster ")
-    [ -z "$has_machine" ] || machine &
-    build lab .build/release &
-    await_build lab
-    report_build lab 200
+    build simulator .build/release
+    report_build simulator 200
     { build unit .build/release "${idle[@]}"; build benchmarks .build/release "${idle[@]}"; } &
-    lab_tests 1100 --no-basic
-    await_build unit
+    [ -z "$has_machine" ] || machine
+    lab_tests .build/release 1100 --no-basic
+    await_unit_build
     report_build unit 1200
     report_build benchmarks 200
     long_unit_tests
     report_machine
     ;;
-"all lab") lab_tests 1300 --all ;;
+"all lab") lab_tests .build/release 1300 --all ;;
 "all unit") unit_tests; script_tests ;;
 "all simulation") simulations --filter SimulationTests ;;
 "all cgroup2")
