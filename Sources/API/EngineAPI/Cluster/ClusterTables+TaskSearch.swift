@@ -7,7 +7,7 @@ extension ClusterTables {
     public func tasks(where matches: (ClusterTask) -> Bool) -> [ClusterTask] {
         var found: [ClusterTask] = []
         tasks.forEachUnordered { if matches($0) { found.append($0) } }
-        return found.sorted { $0.id < $1.id }
+        return found.sortedByID()
     }
 
     /// A task's name ends with its id, so only a name that no task has needs a search.
@@ -15,5 +15,14 @@ extension ClusterTables {
         let id = name.split(separator: ".").last.flatMap { TaskID(String($0)) }
         if let task = id.flatMap({ tasks[$0] }), task.name == name { return [task] }
         return name.contains(".") ? tasks(where: { $0.name == name }) : []
+    }
+}
+
+extension [ClusterTask] {
+    /// Sorts the ids alone: `sorted(by:)` would copy two whole tasks for each comparison.
+    func sortedByID() -> [ClusterTask] {
+        var order = enumerated().map { (id: $1.id, index: $0) }
+        order.sort { $0.id < $1.id }
+        return order.map { self[$0.index] }
     }
 }

@@ -101,8 +101,8 @@ struct TaskSelection {
     /// The candidates that an index finds for one of the filters; nil if all tasks have to be read.
     private func indexed(in tables: ClusterTables, labelled: Set<ServiceID>?) -> [ClusterTask]? {
         if !services.isEmpty { return Set(services).sorted().flatMap { tables.tasks(of: $0) } }
-        if !nodes.isEmpty { return Set(nodes).flatMap { tables.tasks(on: $0) }.sorted { $0.id < $1.id } }
-        return labelled?.flatMap { tables.tasks(of: $0) }.sorted { $0.id < $1.id }
+        if !nodes.isEmpty { return Set(nodes).flatMap { tables.tasks(on: $0) }.sortedByID() }
+        return labelled?.flatMap { tables.tasks(of: $0) }.sortedByID()
     }
 
     /// The services that match the label filter; nil if there is none.
