@@ -429,7 +429,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
-        ], for: .none),
+        ], for: .size),
     module("LocalLab", ["Primitives", "LinuxSystem", "SwarmClient", argumentParser], for: .none),
     module(
         "MachineSetup",
@@ -463,7 +463,7 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
             "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
-        ], for: .none),
+        ], for: .size),
     module(
         "DockerMigration",
         [

@@ -22,9 +22,12 @@ struct DashboardTask: Codable, Hashable {
     ///
     /// - Parameter stacks: the stack of each service, by the service's ID.
     static func list(_ tasks: [Docker.Task], stacks: [String: String]) -> [DashboardTask] {
-        tasks.map { (key: "\($0.Name?.prefix { $0 != "." } ?? "") \($0.paddedSlot ?? "") \($0.CreatedAt)", task: $0) }
-            .map { (key: $0.key, task: DashboardTask($0.task, stack: stacks[$0.task.ServiceID ?? ""] ?? "")) }
-            .sorted { ($0.task.stack, $0.key, $0.task.id) < ($1.task.stack, $1.key, $1.task.id) }.map(\.task)
+        var rows = tasks.map { task in
+            let key = "\(task.Name?.prefix { $0 != "." } ?? "") \(task.paddedSlot ?? "") \(task.CreatedAt)"
+            return (key: key, task: DashboardTask(task, stack: stacks[task.ServiceID ?? ""] ?? ""))
+        }
+        rows.sort { ($0.task.stack, $0.key, $0.task.id) < ($1.task.stack, $1.key, $1.task.id) }
+        return rows.map(\.task)
     }
 
     private init(_ task: Docker.Task, stack: String) {
