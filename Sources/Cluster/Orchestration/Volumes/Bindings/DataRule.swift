@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// The rule for the data of one mount: the table "Which data a task starts on" of `docs/apps/placement.md`.
+/// The rule for the data of one mount: the table "Which data a task starts on" of `docs/reference/services.md`.
 struct DataRule {
     /// A mount, and what the managers have stored about its data.
     struct Claim {
