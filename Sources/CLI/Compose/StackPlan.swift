@@ -111,11 +111,11 @@ public enum StackLabels {
     public static let encrypted = ServiceSpec.encryptedLabel
     /// On a service: each ``VariableTemplate`` of its environment, in JSON, for the dashboard's editor. Not a Docker label.
     /// The word "secret" hides it from viewers.
-    public static let templates = "swarm.stack.secret-templates"
+    public static let templates = OwnLabel.templates.name
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Also on one whose name has a salted hash, to show that a deployment has made it. Not a
     /// Docker label.
-    public static let content = "swarm.stack.content"
+    public static let content = OwnLabel.content.name
 }
 
 public struct ServicePlan: Hashable, Sendable {

@@ -1,5 +1,6 @@
 import Archives
 import AsyncHTTPClient
+import ClusterModel
 import DockerSchema
 import NIOCore
 import StackClient
@@ -10,9 +11,9 @@ import Synchronization
 /// Temporary containers through which a migration reads and writes a node's volumes.
 struct MigrationHelpers {
     /// On every temporary container and service. The next command removes those that a killed one has left.
-    static let label = "swarm.migration.helper"
+    static let label = OwnLabel.migrationHelper.name
     /// On a volume or holding container that a migration has created: its journal's ID. No other volume is ever removed.
-    static let ownerLabel = "swarm.migration"
+    static let ownerLabel = OwnLabel.migration.name
     /// An image without files, for containers that never start: the archive routes need no program.
     private static let emptyImage = (repository: "swarm-migration", tag: "empty")
     private static var emptyImageName: String { "\(emptyImage.repository):\(emptyImage.tag)" }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import SwarmClient
@@ -5,11 +6,11 @@ import SwarmClient
 /// The journal of a take-over. It is a config of this cluster, so that any client can finish or undo the run: the
 /// content is the record, and a label has the phase.
 struct MigrationJournal {
-    static let phaseLabel = "swarm.migration.phase"
+    static let phaseLabel = OwnLabel.migrationPhase.name
     /// The number of undone returns. Each return keeps Docker's data aside under a name of its own.
-    private static let returnsLabel = "swarm.migration.returns"
+    private static let returnsLabel = OwnLabel.migrationReturns.name
     /// A random value that changes the config's version even if the phase stays.
-    private static let runLabel = "swarm.migration.run"
+    private static let runLabel = OwnLabel.migrationRun.name
 
     let record: MigrationRecord
     private(set) var phase: MigrationPhase

@@ -7,7 +7,7 @@ import SwarmCommands
 /// The networks, secrets, configs, node labels and images that must be copied before services can start here. Pure.
 struct ObjectPlan {
     /// On a copied secret: the ID of Docker's. Secrets cannot be read back, but an ID always has the same content.
-    static let originLabel = "swarm.migration.origin"
+    static let originLabel = OwnLabel.migrationOrigin.name
 
     struct Image: Hashable {
         var name: String

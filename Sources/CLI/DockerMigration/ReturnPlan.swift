@@ -57,7 +57,7 @@ struct ReturnPlan {
             let fault = sides.here.faults[volume.place.here] ?? "it has left the cluster"
             return obstacles.append("node \(host) had the volume \(volume.name), but \(fault)")
         }
-        if machine.volume(volume.name).map({ $0.Labels?["swarm.volume.copy"] != nil }) != false {
+        if machine.volume(volume.name).map({ $0.Labels?[OwnLabel.copy.name] != nil }) != false {
             obstacles.append(
                 "volume \(volume.name) is no longer on node \(host). If it has moved, run "
                     + "`swarmctl volume move \(volume.name) \(host)`")

@@ -8,7 +8,7 @@ public struct DecryptedSettings: Hashable, Sendable {
     public static let label = ServiceSpec.encryptedLabel
 
     /// Labels that the cluster, proxies and scrapers work by. Hiding a host name in one would take its site down.
-    private static let publicLabels = ["com.docker.", "swarm.", "traefik.", "caddy", "prometheus"]
+    private static let publicLabels = ["com.docker.", OwnLabel.prefix, "traefik.", "caddy", "prometheus"]
     /// Settings that ``hide(in:)`` covers, or that a node may quote in an error. Each stands for its members too.
     private static let quoted: Set<Substring> = [
         "hostname", "user", "working_dir", "group_add", "dns", "dns_search", "dns_opt", "extra_hosts", "sysctls",

@@ -14,7 +14,7 @@ public struct VersionedName: Hashable, Sendable {
     public typealias Naming = (String, Kind) -> String
 
     /// The label with the same digits, on an object whose name does not show that a deployment has made it.
-    public static let label = "swarm.stack.content"
+    public static let label = OwnLabel.content.name
     public static let digits = 8
 
     public let stem: String

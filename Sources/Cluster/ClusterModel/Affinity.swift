@@ -13,7 +13,7 @@ public enum Affinity: String, Hashable, Sendable, CaseIterable {
     case preferWith = "prefer-with"
     case preferWithout = "prefer-without"
 
-    public static let labelPrefix = "swarm.affinity."
+    public static let labelPrefix = OwnLabel.affinity.keyPrefix
 
     /// The full label name. Literals avoid building a string, because the label is looked up for every service.
     public var label: String {

@@ -33,7 +33,7 @@ public struct AutoscaleRule: Hashable, Sendable {
         public var text: String
     }
 
-    public static let labelPrefix = "swarm.autoscale."
+    public static let labelPrefix = OwnLabel.autoscale.keyPrefix
     /// Relative deviation from the target usage within which no scaling happens.
     public static let tolerance = 0.1
 

@@ -2,7 +2,7 @@
 ///
 /// Configured with a label, which every client passes through unchanged.
 public enum ClientAddress {
-    public static let label = "swarm.ports.client-address"
+    public static let label = OwnLabel.clientAddress.name
     /// Preserves the client's address: only nodes with a task accept connections, and each forwards only to its own
     /// tasks. Without the label all nodes accept, and a task sees the address of the accepting node, unless it runs on
     /// that node.

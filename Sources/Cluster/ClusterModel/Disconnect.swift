@@ -9,7 +9,7 @@ public enum Disconnect: String, Hashable, Sendable, CaseIterable {
     /// How long the tasks keep running on the disconnected node; by default until the managers are reachable again.
     case stopAfter = "stop-after"
 
-    public static let labelPrefix = "swarm.disconnect."
+    public static let labelPrefix = OwnLabel.disconnect.keyPrefix
 
     /// The full label name. Literals avoid building a string, because the label is looked up for every task of a node.
     public var label: String {

@@ -9,7 +9,7 @@ public enum DrainDelay {
 /// The services of a stack whose replicas are the members of one cluster, and share their disruption budget.
 public enum MemberGroup {
     /// Its value is the group's name.
-    public static let label = "swarm.quorum"
+    public static let label = OwnLabel.quorum.name
 }
 
 extension ServiceSpec {

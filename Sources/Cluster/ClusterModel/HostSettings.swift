@@ -66,7 +66,7 @@ public struct HostSettings: Hashable, Sendable {
 
     public static let noAppArmorProfile = "unconfined"
     /// A container label. With `true`, a task does not start on a node that cannot give it its AppArmor profile.
-    public static let appArmorRequiredLabel = "swarm.apparmor.required"
+    public static let appArmorRequiredLabel = OwnLabel.appArmorRequired.name
 
     public init() {}
 }

@@ -3,7 +3,7 @@ public import Primitives
 /// The regular check for newer images, its findings, and the updates that take them.
 public struct ImageUpdates: Hashable, Sendable {
     /// The label of `x-auto-update`. Its value is a ``CronExpression`` in UTC.
-    public static let label = "swarm.auto-update"
+    public static let label = OwnLabel.autoUpdate.name
 
     /// Zero if the check is off.
     public var checkInterval = Duration.zero

@@ -3,7 +3,7 @@ public import Primitives
 /// A container's own entries in /etc/hosts: one line per address, all with the same names.
 public enum OwnHostLines {
     /// The container label with a task's domain name, for which Docker's services have no field.
-    public static let domainLabel = "swarm.domainname"
+    public static let domainLabel = OwnLabel.domainName.name
     /// The kernel's limit.
     public static let domainBytes = 64
 

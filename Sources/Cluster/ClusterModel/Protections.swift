@@ -31,8 +31,8 @@ extension Protections: StructMessage {
 /// The stored form: labels of the cluster, which managers of every version keep. New fields would keep older nodes from
 /// joining any new cluster.
 extension Protections {
-    private static let ingressLabel = "swarm.protection.ingress"
-    private static let appArmorLabel = "swarm.protection.apparmor"
+    private static let ingressLabel = OwnLabel.ingressProtection.name
+    private static let appArmorLabel = OwnLabel.appArmorProtection.name
 
     /// Removes the settings from a cluster's stored labels.
     public init(takenFrom labels: inout [String: String]) {

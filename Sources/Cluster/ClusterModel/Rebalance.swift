@@ -24,7 +24,7 @@ public struct Rebalance: Hashable, Sendable {
 
     /// The label that enables automatic rebalancing. Its value is the time without changes to wait first, such as
     /// `10m`.
-    public static let label = "swarm.rebalance"
+    public static let label = OwnLabel.rebalance.name
 }
 
 extension Rebalance: StructMessage {

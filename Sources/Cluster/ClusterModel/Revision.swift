@@ -104,7 +104,7 @@ extension ServiceSpec {
     public func isSameRevision(as other: ServiceSpec) -> Bool { self == other || revised == other.revised }
 
     /// The label in which swarmctl records the folder that a stack is deployed from.
-    public static let folderLabel = "swarm.stack.folder"
+    public static let folderLabel = OwnLabel.folder.name
 
     /// The spec without the labels that only help commands to find the service.
     public var withoutLookupLabels: ServiceSpec {

@@ -277,7 +277,7 @@ public enum UpdateOrder: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
 
     /// The service label with which start-first gives way where no node has room for a second task. Managers before
     /// 0.7.0 accept and ignore it.
-    public static let fallbackLabel = "swarm.stack.order-fallback"
+    public static let fallbackLabel = OwnLabel.orderFallback.name
     public static let fallbackValue = "stop-first"
 }
 

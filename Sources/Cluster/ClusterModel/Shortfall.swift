@@ -135,7 +135,7 @@ extension Shortfall {
 
 extension EgressRule {
     /// A container label that marks the rule as an edition's default. Clients set it only while a node cannot filter.
-    public static let optionalLabel = "swarm.optional-egress"
+    public static let optionalLabel = OwnLabel.optionalEgress.name
 }
 
 extension TaskSpec {

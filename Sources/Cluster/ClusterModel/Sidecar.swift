@@ -4,9 +4,9 @@
 /// and a sidecar that loses the label has no way out.
 public enum Sidecar {
     /// The owner's full name.
-    public static let ownerLabel = "swarm.network-of"
+    public static let ownerLabel = OwnLabel.networkOf.name
     /// `true` if each task starts only after its owner's task has passed its health check.
-    public static let healthLabel = "swarm.network-of.healthy"
+    public static let healthLabel = OwnLabel.networkOfHealthy.name
 }
 
 extension TaskSpec {

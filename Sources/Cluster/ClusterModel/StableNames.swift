@@ -3,7 +3,7 @@
 public enum StableNames {
     /// The service label that selects stable names when set to ``value``. The endpoint mode `dnsrr` alone does not:
     /// older versions write it into every service, and Docker clients send it back unchanged.
-    public static let label = "swarm.names"
+    public static let label = OwnLabel.names.name
     public static let value = "stable"
     /// The name that `swarmctl`, stacks and the API accept as an endpoint mode.
     public static let mode = "stable"

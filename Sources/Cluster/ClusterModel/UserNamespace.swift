@@ -12,7 +12,7 @@ public enum UserNamespace: String, Hashable, Sendable, CaseIterable {
     case required
 
     /// A container label, so that all clients can read and state it.
-    public static let label = "swarm.userns"
+    public static let label = OwnLabel.userNamespace.name
     public static let choices = "host, preferred, auto or required"
 
     /// The error for a ``required`` namespace that cannot be given.

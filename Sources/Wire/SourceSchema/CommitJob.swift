@@ -1,9 +1,10 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
+import ClusterModel
 
 /// The standard input of `swarmctl deploy-commit`. The daemon passes the repository's credentials in git's variables.
 public struct CommitJob: Codable, Hashable, Sendable {
     /// The node label that makes a manager poll, build and deploy in place of the leader.
-    public static let builderLabel = "swarm.git.builder"
+    public static let builderLabel = OwnLabel.gitBuilder.name
 
     public struct PreviewPlace: Codable, Hashable, Sendable {
         /// The name of the production stack.

@@ -49,10 +49,10 @@ extension VolumeRecord {
         status = ["Moved": .string("another node has this volume's data now; containers cannot use it here")]
     }
 
-    private static let copyLabel = "swarm.volume.copy"
+    private static let copyLabel = OwnLabel.copy.name
 
     /// The former name of a volume that was kept aside.
-    fileprivate var asideOf: String? { definition.labels["swarm.volume.aside-of"] }
+    fileprivate var asideOf: String? { definition.labels[OwnLabel.asideOf.name] }
 }
 
 /// Volume routes besides those of ``ObjectKind``.

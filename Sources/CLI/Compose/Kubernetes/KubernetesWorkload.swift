@@ -85,7 +85,7 @@ struct KubernetesWorkload {
 
     /// Labels that begin with `swarm.` are settings, which an annotation would not carry out.
     private static func takeAnnotations(_ labels: inout [String: String]) -> ManifestValue? {
-        let keys = labels.keys.filter { !$0.hasPrefix("swarm.") && KubernetesNames.isKey($0) }.sorted()
+        let keys = labels.keys.filter { !$0.hasPrefix(OwnLabel.prefix) && KubernetesNames.isKey($0) }.sorted()
         return .map(keys.map { key in (key, labels.removeValue(forKey: key).map { .text($0) }) })
     }
 

@@ -128,14 +128,7 @@ extension ServiceReader {
 
     /// Warns about a container label that the managers read only from the service's labels.
     private mutating func warnIfServiceLabel(_ name: String, in key: String, at place: Place) {
-        let prefixes = [Affinity.labelPrefix, AutoscaleRule.labelPrefix, Disconnect.labelPrefix]
-        let names = [ClientAddress.label, MemberGroup.label, Rebalance.label, SlotHomes.label, StableNames.label]
-        let hasPrefix = prefixes.contains { name.hasPrefix($0) }
-        guard
-            hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name)
-                || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
-                || name == ImageUpdates.label
-        else { return }
+        guard OwnLabel.misplacement(onContainer: name) >= .warned else { return }
         stack.diagnostics.warn(
             "\(service.path).\(key): \(name) has no effect on a container: move it to deploy.labels", at: place)
     }

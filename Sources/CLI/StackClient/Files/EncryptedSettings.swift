@@ -82,7 +82,7 @@ extension StackPlan {
     private var textsBesideSpecs: [(place: String, names: [String], labels: [String])] {
         func texts(_ pairs: [String: String]) -> [String] { Array(pairs.keys) + Array(pairs.values) }
         func written(_ labels: [String: String]) -> [String] {
-            texts(labels.outline.filter { !$0.key.hasPrefix("com.docker.") && !$0.key.hasPrefix("swarm.") })
+            texts(labels.outline.filter { !$0.key.hasPrefix("com.docker.") && !$0.key.hasPrefix(OwnLabel.prefix) })
         }
         var found: [(place: String, names: [String], labels: [String])] = []
         for service in services {

@@ -32,8 +32,8 @@ enum RemovalNotice {
         let names = list.Volumes.filter { volume in
             guard volume.Driver == "local", volume.Options?.isEmpty != false else { return false }
             if volume.Status?.keys.contains("Moved") == true { return false }
-            return mounted.contains(volume.Name) || volume.Labels?["swarm.volume.aside-of"] != nil
-                || volume.Labels?["swarm.volume.copy"] == "complete"
+            return mounted.contains(volume.Name) || volume.Labels?[OwnLabel.asideOf.name] != nil
+                || volume.Labels?[OwnLabel.copy.name] == "complete"
         }.map(\.Name).sorted()
         if names.isEmpty { return nil }
         return "volumes and copies that leave the cluster with this node: \(names.joined(separator: ", ")). "

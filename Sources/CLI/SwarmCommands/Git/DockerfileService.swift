@@ -6,7 +6,7 @@ import DockerSchema
 /// `service update` gave it last from commit to commit. Pure.
 enum DockerfileService {
     /// A service label: the variables that come from the commit or from `git follow`, separated by spaces.
-    static let variablesLabel = "swarm.stack.variables"
+    static let variablesLabel = OwnLabel.variables.name
 
     /// Gives the service the variables of `git follow`, which override those of `.env`.
     static func add(_ variables: [String: String], to plan: inout StackPlan) {

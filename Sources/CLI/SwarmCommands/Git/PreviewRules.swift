@@ -18,8 +18,6 @@ struct PreviewRules {
     /// The preview's host for each host of the files.
     private var hosts: [HostName: String] = [:]
 
-    /// The label by which a node removes a volume once no service names it; `NodeVolumes.previewLabel` in swarmd.
-    private static let volumeLabel = "com.docker.stack.preview"
     /// Binds that give a container the node's time zone.
     private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
 
@@ -140,7 +138,7 @@ struct PreviewRules {
                 var labels = definition.labels.filter { definition.policyLabels[$0.key] == nil }
                 if !name.isEmpty {
                     labels[StackLabels.namespace] = plan.name
-                    labels[PreviewRules.volumeLabel] = plan.name
+                    labels[VolumeName.previewLabel] = plan.name
                 }
                 // A driver and its options lead to the same data under any name.
                 let isMemory = definition.driver.isEmpty && definition.options["type"] == "tmpfs"

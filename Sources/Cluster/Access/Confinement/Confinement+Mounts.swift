@@ -105,8 +105,10 @@ extension Confinement {
             if let named = labels[ClusterTask.stackLabel], named != stack {
                 findings.refuse("a volume has the label of the stack \(named)")
             }
-            for label in labels.keys.sorted() where label.hasPrefix("swarm.") || label == VolumeName.anonymousLabel {
-                guard label != Standby.label, BackupPolicy.Label(rawValue: label) == nil else { continue }
+            for label in labels.keys.sorted()
+            where label.hasPrefix(OwnLabel.prefix) || label == VolumeName.anonymousLabel {
+                let isUnknownKey = BackupPolicy.isLabel(label) && BackupPolicy.Label(rawValue: label) == nil
+                guard isUnknownKey || !OwnLabel.isForDeployers(label, on: .volume) else { continue }
                 findings.need(.label, label, "the label \(label) of a volume is the cluster's, or has no known meaning")
             }
             if isPreview, !definition.policyLabels.isEmpty {

@@ -3,14 +3,6 @@ import ClusterState
 import Primitives
 
 extension Confinement {
-    /// Labels with the prefix `swarm.` that affect only their own service, or are checked below. An entry that ends
-    /// with a dot stands for a family.
-    private static let decidedLabels = [
-        "swarm.affinity.", "swarm.autoscale.", "swarm.canary", "swarm.canary.", "swarm.depends-on", "swarm.disconnect.",
-        "swarm.job.", "swarm.migration.origin", "swarm.names", "swarm.ports.client-address", "swarm.pre-deploy",
-        "swarm.quorum", "swarm.readiness.", "swarm.rebalance", "swarm.shared-volumes", "swarm.sleep", "swarm.stack.",
-        "swarm.sticky", "swarm.kit.skip", ImageUpdates.label,
-    ]
     private static let decidedRouteKeys: Set<HTTPRoute.Key> = [
         .path, .port, .protocol, .certificate, .auth, .rate, .headers, .stripPath, .redirectFrom, .maxBody,
         .requestHeaders, .allow, .forwardAuth, .forwardAuthHeaders, .compress, .sticky, .redirects,
@@ -91,7 +83,7 @@ extension Confinement {
         for label in container.keys.sorted() where label.hasPrefix("com.docker.swarm.") {
             findings.refuse("the label \(label) of containers is set by the cluster")
         }
-        for label in spec.labels.keys.sorted() where label.hasPrefix("swarm.") && !Self.isDecided(label) {
+        for label in spec.labels.keys.sorted() where label.hasPrefix(OwnLabel.prefix) && !Self.isDecided(label) {
             findings.need(.label, label, "the label \(label) has no known meaning")
         }
         for affinity in Affinity.allCases {
@@ -110,9 +102,7 @@ extension Confinement {
     }
 
     private static func isDecided(_ label: String) -> Bool {
-        guard HTTPRoute.isLabel(label) else {
-            return decidedLabels.contains { $0.hasSuffix(".") ? label.hasPrefix($0) : label == $0 }
-        }
+        guard HTTPRoute.isLabel(label) else { return OwnLabel.isForDeployers(label, on: .service) }
         // The route's parser refuses what is no key.
         let last = label.split(separator: ".").last.flatMap { HTTPRoute.Key(rawValue: String($0)) }
         return last.map(decidedRouteKeys.contains) ?? true

@@ -130,13 +130,13 @@ extension ServiceSpec {
     /// The label with the image as the files name it. Docker's client sets it too.
     public static let imageLabel = "com.docker.stack.image"
     /// The label with the keys of `depends_on`, separated by commas.
-    public static let dependenciesLabel = "swarm.depends-on"
+    public static let dependenciesLabel = OwnLabel.dependencies.name
     /// The label with the digest of the inputs of a commit's build.
-    public static let buildLabel = "swarm.stack.build"
+    public static let buildLabel = OwnLabel.build.name
     /// The label, also of containers, with the settings that hold values of encrypted files.
-    public static let encryptedLabel = "swarm.stack.encrypted"
+    public static let encryptedLabel = OwnLabel.encrypted.name
     /// The label with the file's `container_name`, which may be an alias too.
-    public static let containerNameLabel = "swarm.stack.container-name"
+    public static let containerNameLabel = OwnLabel.containerName.name
 
     public var withoutStaticAddresses: ServiceSpec {
         var spec = self

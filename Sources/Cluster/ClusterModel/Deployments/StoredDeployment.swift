@@ -227,7 +227,7 @@ public enum DeploymentLimits {
 
 extension ServiceSpec {
     /// The label of a hook's temporary job. Its value is the name of the service that the job runs for.
-    public static let hookLabel = "swarm.pre-deploy"
+    public static let hookLabel = OwnLabel.hook.name
 
     public var isHook: Bool { labels[ServiceSpec.hookLabel] != nil }
 

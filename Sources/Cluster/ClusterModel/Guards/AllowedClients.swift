@@ -4,7 +4,7 @@ public import Primitives
 ///
 /// The labels name the container's port, so they also hold for a published number that the cluster chooses.
 public enum AllowedClients {
-    public static let labelPrefix = "swarm.allow."
+    public static let labelPrefix = OwnLabel.allow.keyPrefix
     /// The value that ends a restriction with every client.
     public static let everyone = EgressRule.Reach.everything.rawValue
 

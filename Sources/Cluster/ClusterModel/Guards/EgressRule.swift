@@ -13,7 +13,7 @@ public struct EgressRule: Hashable, Sendable, CustomStringConvertible {
         fileprivate var rank: Int { Self.allCases.firstIndex(of: self) ?? 0 }
     }
 
-    public static let label = "swarm.egress"
+    public static let label = OwnLabel.egress.name
     private static let metadataWord = "metadata"
 
     public private(set) var reach: Reach

@@ -14,7 +14,7 @@ public struct CanaryRule: Hashable, Sendable {
         public var label: String { self == .share ? CanaryRule.label : "\(CanaryRule.label).\(rawValue)" }
     }
 
-    public static let label = "swarm.canary"
+    public static let label = OwnLabel.canary.name
 
     /// The share of the requests that go to the canary, 0 to 99.
     public var percent: UInt64 = 0
@@ -28,7 +28,7 @@ public struct CanaryRule: Hashable, Sendable {
     public var maxLatency = ModelLimits.canaryLatency
 
     /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
-    public static func isLabel(_ name: String) -> Bool { name == label || name.hasPrefix(label + ".") }
+    public static func isLabel(_ name: String) -> Bool { OwnLabel.canary.covers(name) }
 
     /// - Returns: nil for a service without these labels.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.

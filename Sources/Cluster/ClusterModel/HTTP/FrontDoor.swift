@@ -7,7 +7,7 @@ public struct FrontDoor: Hashable, Sendable {
     /// The remedy for a port that another program needs.
     public static let moveRemedy = "move the front door with `swarmctl http set --ports HTTP,HTTPS`"
     /// The node label that makes a node an entry node (`true`), or keeps a manager from being one (`false`).
-    public static let entryLabel = "swarm.http.entry"
+    public static let entryLabel = OwnLabel.entryNode.name
     /// The statuses for which a page can be set.
     public static let pageStatuses: [UInt64] = [404, 503]
 

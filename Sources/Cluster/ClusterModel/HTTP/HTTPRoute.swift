@@ -46,9 +46,9 @@ public struct HTTPRoute: Hashable, Sendable {
         public var seconds: UInt32
     }
 
-    public static let label = "swarm.http"
+    public static let label = OwnLabel.http.name
     /// Replaces ``label`` for newer keys, because `swarmctl` up to 0.6.0 cannot read a service with an unknown key there.
-    static let optionLabel = "swarm.http-option"
+    static let optionLabel = OwnLabel.httpOption.name
     /// Stands for the only TCP port that the image exposes.
     public static let exposedPort: UInt16 = 0
 
@@ -86,7 +86,7 @@ public struct HTTPRoute: Hashable, Sendable {
 
     /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool {
-        name == label || name.hasPrefix(label + ".") || isOptionLabel(name)
+        OwnLabel.http.covers(name) || isOptionLabel(name)
     }
 
     /// Whether the label is one of the guards that nodes before 0.5.0 do not know. They serve no route of its service.
@@ -95,7 +95,7 @@ public struct HTTPRoute: Hashable, Sendable {
     }
 
     /// Whether the label needs ``StoredFeature/routeOption``. Older nodes would ignore it.
-    public static func isOptionLabel(_ name: String) -> Bool { name.hasPrefix(optionLabel + ".") }
+    public static func isOptionLabel(_ name: String) -> Bool { OwnLabel.httpOption.covers(name) }
 
     /// Whether the label needs ``StoredFeature/backendTLS``. Older nodes would serve no route of its service.
     public static func asksForTLS(_ label: (key: String, value: String)) -> Bool {

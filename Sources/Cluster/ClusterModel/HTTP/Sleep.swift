@@ -3,7 +3,7 @@ public import Primitives
 /// Stops a service's tasks while the front door has no requests for them. The next request starts them again.
 public enum Sleep {
     /// A service label: the time without requests after which the service sleeps.
-    public static let label = "swarm.sleep"
+    public static let label = OwnLabel.sleep.name
 
     /// - Returns: nil for a service without the label.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.

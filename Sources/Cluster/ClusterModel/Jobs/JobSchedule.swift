@@ -25,7 +25,7 @@ public struct JobSchedule: Hashable, Sendable {
     }
 
     /// Whether the name has the prefix of job labels. Unknown labels count too, so that they are rejected.
-    public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.job.") }
+    public static func isLabel(_ name: String) -> Bool { OwnLabel.job.covers(name) }
 
     public var times: CronExpression
     /// A name from the system's time zone database, such as `Europe/Berlin`.

@@ -1,7 +1,7 @@
 /// The TCP ports of an image's `EXPOSE` or a file's `expose`.
 public enum ExposedPorts {
     /// The service's label with the file's ports. Only services that a hook or set-up service depends on have it.
-    public static let label = "swarm.stack.expose"
+    public static let label = OwnLabel.exposedPorts.name
 
     /// - Parameter entries: such as `80`, `80/tcp` or `8000-8010`. Others are skipped.
     public static func tcp(among entries: [String]) -> Set<UInt16> {

@@ -4,9 +4,9 @@ import Primitives
 ///
 /// It is a label of the container, so it reaches the nodes with the task, and those before 0.7.0 ignore it.
 public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
-    public static let label = "swarm.first-answer"
+    public static let label = OwnLabel.firstAnswer.name
     /// The edition's label of a service without a route: an update fails if it loses the visitors of a published port.
-    public static let keepVisitorsLabel = "swarm.stack.keep-visitors"
+    public static let keepVisitorsLabel = OwnLabel.keepVisitors.name
     /// The statuses with which applications refuse a host name. A login has others.
     public static let refusingStatuses: [UInt16] = [400, 421]
     public static let hostRemedy = "Allow the visitors' host name in the application, as with Django's ALLOWED_HOSTS"

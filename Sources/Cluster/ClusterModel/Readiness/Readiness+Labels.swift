@@ -22,7 +22,7 @@ extension Readiness {
     }
 
     /// Whether the name has the prefix of readiness labels. Unknown labels count too, so that they are rejected.
-    public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.readiness.") }
+    public static func isLabel(_ name: String) -> Bool { OwnLabel.readiness.covers(name) }
 
     /// - Returns: nil for a service without a probe.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.

@@ -16,7 +16,7 @@ public struct AwaitedData: Hashable, Sendable {
     }
 
     /// A service label: `true` or `false` says whether its tasks wait for the backups of another cluster.
-    public static let label = "swarm.stack.await-backups"
+    public static let label = OwnLabel.awaitBackups.name
     public static let volumeLimit = 2000
 
     public var volumes: [Volume] = []

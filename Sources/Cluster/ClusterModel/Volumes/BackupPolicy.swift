@@ -32,9 +32,7 @@ public struct BackupPolicy: Hashable, Sendable {
     /// The repository with which a request ends the backups. It is never stored.
     public static let off = "false"
 
-    public static func isLabel(_ name: String) -> Bool {
-        name == Label.repository.rawValue || name.hasPrefix(Label.repository.rawValue + ".")
-    }
+    public static func isLabel(_ name: String) -> Bool { OwnLabel.backup.covers(name) }
 
     /// A ``BackupRepository/name``.
     public var repository: String
@@ -115,7 +113,7 @@ public struct BackupPolicy: Hashable, Sendable {
 /// Keeps a copy of a task's volumes on a second node, where the task continues if its node is lost.
 public enum Standby {
     /// A volume label in a service's mount: the time between the copy's refreshes, such as `30s`.
-    public static let label = "swarm.standby"
+    public static let label = OwnLabel.standby.name
     /// The label's value for no copy.
     public static let off = "false"
 

@@ -52,7 +52,7 @@ extension BoundFolder: StructMessage {
 extension ServiceSpec {
     /// A service label: the targets of the binds whose missing source is created once, separated by colons. Compose's
     /// short syntax has no colon in a target.
-    public static let createdBindsLabel = "swarm.stack.create"
+    public static let createdBindsLabel = OwnLabel.createdBinds.name
 
     public var createdBindTargets: Set<String> {
         get { self[targetsOf: Self.createdBindsLabel] }

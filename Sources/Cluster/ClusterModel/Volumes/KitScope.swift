@@ -129,8 +129,8 @@ extension SurveyedContainer: StructMessage {
 extension ServiceSpec {
     /// Service labels with targets, separated by colons: of the binds with `x-backup: true`, and of those whose source
     /// is a relative path, unless they can write to the project's folder itself.
-    public static let savedBindsLabel = "swarm.stack.backup"
-    public static let relativeBindsLabel = "swarm.stack.relative"
+    public static let savedBindsLabel = OwnLabel.savedBinds.name
+    public static let relativeBindsLabel = OwnLabel.relativeBinds.name
 
     public subscript(targetsOf label: String) -> Set<String> {
         get { Set((labels[label] ?? "").split(separator: ":").map { String($0).plainPath }) }

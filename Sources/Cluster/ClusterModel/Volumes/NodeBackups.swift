@@ -76,7 +76,7 @@ extension Node {
 
 extension ServiceSpec {
     /// A service label: the targets of the mounts that a recovery kit leaves out, separated by colons; `*` for all.
-    public static let kitSkipLabel = "swarm.kit.skip"
+    public static let kitSkipLabel = OwnLabel.kitSkip.name
 
     public var kitSkips: Set<String> {
         get {

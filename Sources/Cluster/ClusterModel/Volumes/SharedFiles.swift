@@ -39,7 +39,7 @@ public struct SharedFiles: Sendable {
 /// scheduler in a label what follows from those that do not exist yet.
 public struct SharingGroup: Hashable, Sendable {
     /// A service label: the name, the constraints and the paths, separated by semicolons.
-    public static let label = "swarm.stack.group"
+    public static let label = OwnLabel.sharingGroup.name
 
     /// Unique within the stack.
     public var name: String

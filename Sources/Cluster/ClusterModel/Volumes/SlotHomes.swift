@@ -1,7 +1,7 @@
 /// Keeps a service's tasks on the nodes that hold their local volumes.
 public enum SlotHomes {
     /// A service label, `true` or `false`. If it is absent, the service's volumes decide.
-    public static let label = "swarm.sticky"
+    public static let label = OwnLabel.sticky.name
 }
 
 /// How strongly a service's tasks are tied to the nodes that hold their volumes.

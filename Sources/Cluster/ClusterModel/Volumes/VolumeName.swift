@@ -3,6 +3,9 @@ public import Primitives
 public enum VolumeName {
     /// Docker's label for anonymous volumes.
     public static let anonymousLabel = "com.docker.volume.anonymous"
+    /// Names the preview that has created a volume, which its node removes once no service names it. A volume that
+    /// existed before never gets this label.
+    public static let previewLabel = "com.docker.stack.preview"
     /// Follows the stack's name in that of a volume that stands for a relative folder of a compose file.
     public static let folderInfix = "_folder."
 

@@ -3,7 +3,7 @@ import Primitives
 /// A named volume or a folder of the node that a container can write to, and that others can mount too.
 public struct WrittenStore: Hashable, Sendable {
     /// A service label. With `true`, the service's tasks and those of other services never wait for each other's writes.
-    public static let sharingLabel = "swarm.shared-volumes"
+    public static let sharingLabel = OwnLabel.sharedVolumes.name
 
     private static let systemFolders = ["/dev/", "/etc/", "/proc/", "/run/", "/sys/", "/var/log/", "/var/run/"]
     private static let privatePlaceholders = [".Service.Name", ".Service.ID", ".Task.Name", ".Task.ID"]

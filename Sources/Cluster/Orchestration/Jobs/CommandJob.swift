@@ -84,7 +84,9 @@ public struct CommandJob: Sendable {
         spec.task.logDriver = LogDriver(name: "none")
         var container = spec.task.container
         // Proxies such as Traefik send traffic by the labels of containers.
-        container.labels = container.labels.filter { $0.key.hasPrefix("swarm.") || $0.key == ClusterTask.stackLabel }
+        container.labels = container.labels.filter {
+            $0.key.hasPrefix(OwnLabel.prefix) || $0.key == ClusterTask.stackLabel
+        }
         container.labels[FirstAnswer.label] = nil
         container.labels[CommandLease.label] = source.name
         (container.terminal, container.openStdin, container.initProcess) = (hasTerminal, hasInput, usesInit)

@@ -114,13 +114,7 @@ extension ServiceValidation {
 
     /// Rejects service labels that were put on the container by mistake; stack files call both `labels`.
     static func checkContainerLabels(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
-        let labels = spec.task.container.labels.keys.filter { name in
-            name.hasPrefix(Affinity.labelPrefix) || name.hasPrefix(Disconnect.labelPrefix)
-                || name.hasPrefix(AutoscaleRule.labelPrefix)
-                || [MemberGroup.label, Rebalance.label, SlotHomes.label, StableNames.label].contains(name)
-                || Readiness.isLabel(name)
-                || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
-        }
+        let labels = spec.task.container.labels.keys.filter { OwnLabel.misplacement(onContainer: $0) == .refused }
         guard let label = labels.filter({ former?.task.container.labels[$0] == nil }).min() else { return }
         throw refuse(
             "the label \(label) has no effect on a container: give it to the service, by --label or deploy.labels")

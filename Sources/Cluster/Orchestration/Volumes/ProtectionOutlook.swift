@@ -9,9 +9,9 @@ extension ClusterTables {
         let known = [Standby.label] + BackupPolicy.Label.allCases.map(\.rawValue)
         for mount in spec.task.container.mounts {
             for label in (mount.volume?.labels ?? [:]).keys.sorted() where !known.contains(label) {
-                let word = label.lowercased().replacing("x-", with: "swarm.")
+                let word = label.lowercased().replacing("x-", with: OwnLabel.prefix)
                 let near = known.contains(word) ? word : Misspelling.near(word, among: known).first
-                guard near != nil || label.hasPrefix("swarm.") else { continue }
+                guard near != nil || label.hasPrefix(OwnLabel.prefix) else { continue }
                 warnings.append(
                     "the label \(label) of the volume at \(mount.target) has no effect"
                         + (near.map { "; did you mean \($0)?" } ?? ""))

@@ -163,7 +163,7 @@ public struct RecoverySelection: Sendable {
         }
         guard found.isEmpty else { return found }
         for backup in backups.reversed() where backup.incarnation == tables.cluster?.incarnation {
-            let slot = [backup.labels["com.docker.swarm.service.name"], backup.labels["swarm.volume.slot"]].compactMap {
+            let slot = [backup.labels["com.docker.swarm.service.name"], backup.labels[OwnLabel.slot.name]].compactMap {
                 $0
             }
             let usedBy = slot.count == 2 ? slot.joined(separator: ".") : ""
@@ -177,7 +177,7 @@ public struct RecoverySelection: Sendable {
 
     private func hasOther(than backup: StoredBackup, usedBy: String) -> Bool {
         let owner = backup.labels["com.docker.swarm.service.id"].flatMap(ServiceID.init).flatMap { tables.services[$0] }
-        let target = backup.labels["swarm.volume.target"]
+        let target = backup.labels[OwnLabel.target.name]
         guard let owner,
             !owner.spec.task.container.mounts.contains(where: { $0.bindingTarget == target && !$0.isAnonymous })
         else { return true }

@@ -6,7 +6,7 @@ public import Primitives
 /// A state of the recovery kit, as the backup of the single files that containers write.
 public struct SavedFiles: Sendable {
     /// The label of a restore's item that comes from a state: the host name under which the state has the file.
-    public static let hostLabel = "swarm.file.host"
+    public static let hostLabel = OwnLabel.fileHost.name
 
     public let id: String
     public let time: Timestamp

@@ -7,7 +7,7 @@ import Primitives
 /// The source of a bind, as backups and restores reach it.
 enum BackupFolder {
     /// A label in the snapshots of orders with ``BackupOrder/isConfined``.
-    static let confinedLabel = "swarm.folder.confined"
+    static let confinedLabel = OwnLabel.confinedFolder.name
 
     static func open(_ path: String, isConfined: Bool) throws(Failure) -> SharedDescriptor {
         do throws(Errno) {

@@ -4,10 +4,6 @@ import Synchronization
 
 /// Volumes of previews, which end with their branches.
 extension NodeVolumes {
-    /// The label with the name of the preview that has created a volume. swarmctl's `PreviewRules` sets it, and a volume
-    /// that existed before never gets it.
-    static let previewLabel = "com.docker.stack.preview"
-
     /// Calls ``removeOfPreviews(sparing:)`` after each task of a removed service, and at intervals, until cancelled.
     public func expirePreviews(sparing wanted: @Sendable () async throws -> [String]) async {
         let bell = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
@@ -50,7 +46,7 @@ extension NodeVolumes {
         guard let known = catalog[name], known.stack.contains("--"), known.copy == nil,
             name.hasPrefix(known.stack + "_"), known.usedBy.hasPrefix(known.stack + "_"), claims.holders(of: name) == 0,
             let volume = try? folders.find(name), volume.definition.driver.isEmpty,
-            volume.definition.labels[NodeVolumes.previewLabel] == known.stack
+            volume.definition.labels[VolumeName.previewLabel] == known.stack
         else { return nil }
         return volume
     }

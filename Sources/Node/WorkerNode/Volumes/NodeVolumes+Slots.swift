@@ -79,7 +79,7 @@ extension NodeVolumes {
                     throw Failure(
                         .failedPrecondition,
                         "\(other.name) still writes to the volume for \(claim.target), and two tasks must not: stop it first, or give the "
-                            + "service the label swarm.sticky=false, with which each task gets an empty volume")
+                            + "service the label \(SlotHomes.label)=false, with which each task gets an empty volume")
                 }
                 try await Task.sleep(for: VolumeLimits.handoverInterval)
             }

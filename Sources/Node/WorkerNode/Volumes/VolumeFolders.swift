@@ -198,7 +198,7 @@ extension VolumeFolders {
     }
 
     /// The label of a volume that is kept aside: its former name.
-    static let asideLabel = "swarm.volume.aside-of"
+    static let asideLabel = OwnLabel.asideOf.name
 
     static func asidePrefix(of name: String) -> String { "\(name.prefix(ModelLimits.volumeNameBytes - 40))-aside-" }
 

@@ -15,8 +15,8 @@ public struct VolumeSlot: Hashable, Sendable {
         // Docker's labels for task containers.
         static let service = "com.docker.swarm.service.id"
         static let serviceName = "com.docker.swarm.service.name"
-        static let number = "swarm.volume.slot"
-        static let target = "swarm.volume.target"
+        static let number = OwnLabel.slot.name
+        static let target = OwnLabel.target.name
     }
 
     public init(service: ServiceID, serviceName: String, number: UInt64, target: String) {

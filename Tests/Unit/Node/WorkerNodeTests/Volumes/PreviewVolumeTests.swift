@@ -17,7 +17,7 @@ import Testing
         let name = stack + "_data"
         func use(by service: String, isPreview: Bool = true, ends: Bool = true) async throws {
             var labels = [ClusterTask.stackLabel: stack]
-            if isPreview { labels[NodeVolumes.previewLabel] = stack }
+            if isPreview { labels[VolumeName.previewLabel] = stack }
             let user = VolumeUser.task("\(service).1.a")
             let request = VolumeRequest(name: name, target: "/data", definition: VolumeDefinition(labels: labels))
             try await volumes.claim([request], for: user)
