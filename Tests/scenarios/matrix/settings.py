@@ -365,5 +365,7 @@ WITHOUT_ROW = {
     "swarm.optional-egress": "it shows only on a kernel that cannot filter: test_modest_machines.py",
     "swarm.protection": "settings of the cluster: test_enforcement.py, Tests/machines/apparmor",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
+    "swarm.git.builder swarm.http.entry": "labels of nodes",
+    "swarm.file swarm.folder swarm.migration": "records of backups and migrations",
     "swarm.volume swarm.stack swarm.macvlan swarm.ipv6": "the product sets them",
 }
