@@ -13,7 +13,7 @@ package final class DeploymentNotes: Sendable {
         var left: [String]
         /// The pre-deploy job of the service in progress.
         var job: String?
-        var memory = StackDeployment.Memory.nothing
+        var returnPoint = ReturnPoint.unsaved
         /// The services that get a new image on their volumes.
         var upgraded: [String] = []
         var isUndoing = false
@@ -72,12 +72,12 @@ package final class DeploymentNotes: Sendable {
         for event in view.Events ?? [] { take(event.event) }
         state.withLock { state in
             state.isSubmitted = false
-            if state.memory == .nothing, let number = view.ReturnTo { state.memory = .revision(number) }
+            if state.returnPoint == .unsaved, let number = view.ReturnTo { state.returnPoint = .revision(number) }
         }
     }
 
     func run(_ job: String?) { state.withLock { $0.job = job } }
-    func remember(_ memory: StackDeployment.Memory) { state.withLock { $0.memory = memory } }
+    func remember(_ returnPoint: ReturnPoint) { state.withLock { $0.returnPoint = returnPoint } }
     func show(complete: [String], open: [String]) { state.withLock { $0.progress = (complete, open) } }
     func upgrade(_ names: [String]) { state.withLock { $0.upgraded = names } }
     func leaveToLeader() { state.withLock { $0.isLeftToLeader = true } }
@@ -125,8 +125,8 @@ extension DeploymentNotes.State {
     }
 
     private var wayBack: String? {
-        switch memory {
-        case .nothing, .refused: nil
+        switch returnPoint {
+        case .unsaved, .refused: nil
         case .revision(0): "run `swarmctl stack rm \(stack)` to remove the stack"
         case .revision(let number):
             "run `swarmctl stack rollback --to \(number) \(stack)` to restore the previous state"

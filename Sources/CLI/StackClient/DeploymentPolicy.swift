@@ -1,4 +1,5 @@
 package import ClusterModel
+import Compose
 import DockerSchema
 import SwarmClient
 
@@ -49,6 +50,19 @@ package struct DeploymentPolicy: Sendable {
         (policy.origin, policy.onFailure) = (.commit(returningTo: revision), .rollback)
         if let timeout { policy.wait.limit = timeout }
         return policy
+    }
+
+    /// When to resolve a service's image. `pull_policy: always` raises `changed` to `always` for that service.
+    func resolution(for service: ServicePlan) -> ImageResolution {
+        resolution == .changed && service.looksUpImage ? .always : resolution
+    }
+
+    /// Whether the managers resolve the service's tag. With `always`, it is among the ``ResolvedImages``, and they only
+    /// look up the platforms of an image that the files name by its digest.
+    func leavesImageToManagers(_ service: ServicePlan?) -> Bool {
+        guard let service else { return false }
+        guard resolution(for: service) == .always else { return resolution(for: service) == .changed }
+        return [service.spec.labels[StackLabels.image], service.preDeploy?.image].contains { $0?.contains("@") == true }
     }
 
     /// A commit's short timeout is meant for its own tasks, and does not cut the wait for the former ones.

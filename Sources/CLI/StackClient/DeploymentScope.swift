@@ -36,6 +36,9 @@ struct DeploymentScope {
         return own.isEmpty ? [] : failing.subtracting(own)
     }
 
+    /// A command awaits only the conditions of its dependencies, which may fail until it has set them up.
+    func isWatched(_ wait: Waiting) -> Bool { !wait.detach && bystanders.isEmpty }
+
     /// Takes note of other commands' changes. A service that was only scaled is judged with its new number of replicas,
     /// and any other is no longer judged.
     ///

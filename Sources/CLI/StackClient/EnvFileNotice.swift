@@ -1,10 +1,17 @@
 import Compose
 import DockerSchema
-import SwarmClient
 
 /// Warns about lines of an `env_file` that Compose's format reads differently than `docker stack deploy`, which passes
 /// their text on unchanged. Pure. The values are never shown, because they may be passwords.
 enum EnvFileNotice {
+    static func warnings(_ survey: StackSurvey) -> [String] {
+        var running: [String: [String]] = [:]
+        for service in survey.deployed {
+            running[service.Spec.Name ?? ""] = service.Spec.TaskTemplate?.ContainerSpec?.Env
+        }
+        return warnings(survey.plan.interpretedLines, running: running)
+    }
+
     /// - Parameter running: the `KEY=VALUE` of the existing services, by service name.
     static func warnings(_ lines: [String: [InterpretedLine]], running: [String: [String]]) -> [String] {
         var changed: Set<InterpretedLine> = []
@@ -31,18 +38,5 @@ enum EnvFileNotice {
         var seen: Set<Place> = []
         return sorted.filter { seen.insert($0.place).inserted }.map { "\($0.variable) (\($0.place.lineDescription))" }
             .joined(separator: ", ")
-    }
-}
-
-extension StackDeployment {
-    func warnOfEnvFiles() {
-        guard !plan.interpretedLines.isEmpty else { return }
-        var running: [String: [String]] = [:]
-        for service in objects.services(of: plan.name) {
-            running[service.Spec.Name ?? ""] = service.Spec.TaskTemplate?.ContainerSpec?.Env
-        }
-        for text in EnvFileNotice.warnings(plan.interpretedLines, running: running) {
-            engine.output.warning("\(text)")
-        }
     }
 }

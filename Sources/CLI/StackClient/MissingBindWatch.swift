@@ -57,15 +57,14 @@ struct MissingBindWatch {
     }
 }
 
-extension StackDeployment {
-    /// Must be called before ``packFiles()``, which consumes the plan's relative binds.
-    func missingBindWatch() async throws -> MissingBindWatch {
-        var watch = MissingBindWatch(of: wait.detach ? [] : plan.servicesWithoutShippedBinds)
-        if watch.services.isEmpty { return watch }
-        watch.nodes = try await engine.nodeNames().count
+extension MissingBindWatch {
+    /// - Parameter plan: that of ``PlacedFolders``, because packing consumes the relative binds.
+    init(for plan: StackPlan, _ wait: Waiting, _ engine: EngineClient) async throws {
+        self.init(of: wait.detach ? [] : plan.servicesWithoutShippedBinds)
+        if services.isEmpty { return }
+        nodes = try await engine.nodeNames().count
         let tasks = try await StackSnapshot(at: plan.name, engine).tasks
         // A waiting task may not have noticed yet that its folder is back.
-        watch.known = Set(tasks.filter { $0.hasEnded || $0.Status.cause == .bindMissing }.map(\.ID))
-        return watch
+        known = Set(tasks.filter { $0.hasEnded || $0.Status.cause == .bindMissing }.map(\.ID))
     }
 }

@@ -132,8 +132,7 @@ extension EngineClient {
         do {
             let plan = try StackDraft(name: name, compose: source.compose).plan(kept)
             // The preview that precedes a deployment shows the warnings.
-            var deployment = deployment(of: plan, prunes: false, output: CommandOutput { _ in })
-            source.note(try await deployment.preview())
+            source.note(try await deployment(of: plan, prunes: false, output: CommandOutput { _ in }).preview())
         } catch {
             source.notes.append("This text could not be compared with the stack: \(CommandFailure.text(of: error))")
         }
@@ -145,13 +144,13 @@ extension EngineClient {
         let plan = try draft.plan(try await keptValues(of: draft.name, objects))
         let text = Mutex("")
         let output = CommandOutput { piece in text.withLock { $0 += piece } }
-        var deployment = deployment(of: plan, prunes: draft.prunes, output: output)
-        try await deployment.refuseNewRepositories()
+        try await refuseNewRepositories(of: plan)
         // The fingerprint is taken first, so that a concurrent change invalidates it.
         let seen = draft.fingerprint(plan, objects)
         output.warn(of: plan.warnings)
-        let preview = try await deployment.preview()
-        (preview.lines + deployment.caveats(of: preview)).forEach(output.line)
+        let dryRun = try await DryRun(deployment(of: plan, prunes: draft.prunes, output: output))
+        let preview = try await dryRun.preview()
+        (preview.lines + dryRun.survey.caveats(of: preview)).forEach(output.line)
         return StackDraftPreview(
             text: text.withLock { $0 }, isSame: !preview.hasChanges, seen: seen,
             command: "swarmctl stack deploy -c compose.yml --resolve-image changed \(draft.prunes ? "--prune " : "")"
@@ -167,11 +166,20 @@ extension EngineClient {
     }
 
     package func run(_ draft: StackDraft, _ plan: StackPlan, output: CommandOutput) async throws {
-        var deployment = deployment(of: plan, prunes: draft.prunes, output: output)
+        try await refuseNewRepositories(of: plan)
+        let deployment = deployment(of: plan, prunes: draft.prunes, output: output)
         // Another deployment may change the stack while this one waits for its turn.
-        deployment.confirm = { try await checkSeen(draft, plan) }
-        try await deployment.refuseNewRepositories()
-        if let failure = await deployment.run().failure { throw failure }
+        let outcome = await deployment.run(confirm: { try await checkSeen(draft, plan) })
+        if let failure = outcome.failure { throw failure }
+    }
+
+    /// Adding a backup repository would take credentials from the dashboard's environment, and print a password only
+    /// once.
+    private func refuseNewRepositories(of plan: StackPlan) async throws {
+        guard let location = try await BackupRepositories.missing(for: plan, self).first else { return }
+        throw CommandFailure(
+            "x-backup names the repository \(location), which the cluster does not have: add it first with "
+                + "`swarmctl volume repository add`")
     }
 
     private func keptValues(of stack: String, _ objects: StackObjects) async throws -> KeptValues {
@@ -206,14 +214,14 @@ extension EngineClient {
     }
 }
 
-extension StackDeployment {
+extension StackSurvey {
     /// The effects of editing a ``StackText`` that a comparison of specs cannot show.
     fileprivate func caveats(of preview: StackPreview) -> [String] {
         let changed = Set(preview.services.filter { $0.action != .none }.map(\.name))
         var (lines, unprepared): ([String], [String]) = ([], [])
         for service in plan.services where changed.contains(service.spec.name) {
             let name = service.spec.name
-            guard let existing = objects.services.first(where: { $0.Spec.Name == name }) else { continue }
+            guard let existing = objects.service(named: name) else { continue }
             let old = TaggedImage(existing.Spec.TaskTemplate?.ContainerSpec?.Image ?? "")
             let new = TaggedImage(service.spec.task.container.image)
             // A digest that the deployment has looked up is not in the label.
@@ -235,15 +243,6 @@ extension StackDeployment {
             lines.append("No x-pre-deploy runs before the new image of: \(unprepared.joined(separator: ", "))")
         }
         return lines
-    }
-
-    /// Adding a backup repository would take credentials from the dashboard's environment, and print a password only
-    /// once.
-    fileprivate func refuseNewRepositories() async throws {
-        guard let location = try await missingRepositories().first else { return }
-        throw CommandFailure(
-            "x-backup names the repository \(location), which the cluster does not have: add it first with "
-                + "`swarmctl volume repository add`")
     }
 }
 

@@ -48,10 +48,19 @@ package struct StackObjects {
         self.configs = try await configs
     }
 
-    /// Assigns a placeholder ID, as if the object existed.
+    /// Assigns a placeholder ID, which counts unless the object exists.
     mutating func expect(_ kind: String, _ name: String) {
         var random = SystemRandomNumberGenerator()
         expected["\(kind)/\(name)"] = Identifier<Never>(using: &random).description
+    }
+
+    /// A copy with placeholder IDs for the objects that the plan would create.
+    func expecting(_ plan: StackPlan) -> StackObjects {
+        var future = self
+        for case .created(let spec) in plan.networks { future.expect("networks", spec.name) }
+        for secret in plan.secrets where secret.source != .external { future.expect("secrets", secret.name) }
+        for config in plan.configs where config.source != .external { future.expect("configs", config.name) }
+        return future
     }
 
     /// Returns a network's name, also for a placeholder ID.
@@ -71,6 +80,8 @@ package struct StackObjects {
         services.filter { $0.Spec.Labels?[StackLabels.namespace] == stack }
             .sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
     }
+
+    func service(named name: String) -> Docker.Service? { services.first { $0.Spec.Name == name } }
 
     /// - Throws: ``CommandFailure`` for a network, secret or config that is used, external and does not exist.
     func checkExternal(_ plan: StackPlan) throws {
@@ -172,11 +183,9 @@ package struct StackObjects {
     /// Compares one service again, after it may have changed.
     ///
     /// - Parameter restarts: whether to replace its tasks even if nothing changed.
-    func step(for service: ServicePlan, resolution: ImageResolution, restarts: Bool) throws -> Step {
-        let wanted = try wanted(service, resolution: resolution)
-        guard let existing = services.first(where: { $0.Spec.Name == service.spec.name }) else {
-            return .create(wanted.spec)
-        }
+    func step(for service: ServicePlan, _ policy: DeploymentPolicy, restarts: Bool = false) throws -> Step {
+        let wanted = try wanted(service, resolution: policy.resolution(for: service))
+        guard let existing = self.service(named: service.spec.name) else { return .create(wanted.spec) }
         let (spec, isChange) = comparison.compare(wanted, with: present(existing), restarts: restarts)
         return isChange ? .update(existing, spec) : .keep(existing, spec)
     }
@@ -223,6 +232,16 @@ package struct StackObjects {
     }
 
     // MARK: Pruning
+
+    /// The stack's services that the plan does not ask for.
+    func surplusServices(for plan: StackPlan) -> [Docker.Service] {
+        let wanted = Set(plan.services.map(\.spec.name))
+        return services(of: plan.name).filter { !wanted.contains($0.Spec.Name ?? "") && !$0.isPreDeploy }
+    }
+
+    func removals(for plan: StackPlan, _ policy: DeploymentPolicy) -> [Docker.Service] {
+        policy.prunes ? surplusServices(for: plan) : []
+    }
 
     /// Returns the stack's objects that are not used by the plan, by a service, or by a spec that a rollback could
     /// restore.

@@ -6,6 +6,8 @@ extension StackPlan {
     /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
     static let dependenciesLabel = StackLabels.dependencies
 
+    func service(named name: String) -> ServicePlan? { services.first { $0.spec.name == name } }
+
     package mutating func labelDependencies() {
         for index in services.indices where !services[index].dependencies.isEmpty {
             services[index].spec.labels[StackPlan.dependenciesLabel] =

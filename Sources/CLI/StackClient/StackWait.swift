@@ -121,3 +121,12 @@ extension EngineClient {
         try await StackWait(engine: self, stack: name, options: wait, requested: requested).run()
     }
 }
+
+extension ServiceFacts {
+    /// Whether a service that was never updated exits with an error, and is started again.
+    fileprivate var crashesInFirstVersion: Bool {
+        if case .job = mode { return false }
+        return update == nil && restart.condition != .none
+            && tasks.contains { $0.cause?.kind(TaskCause.self) == .nonZeroExit }
+    }
+}

@@ -66,6 +66,11 @@ struct VolumeSuccession {
         }
     }
 
+    init(_ plan: StackPlan, _ objects: StackObjects) {
+        let wanted = plan.services.map { Docker.ServiceSpec($0.spec) }
+        self.init(of: plan.name, from: objects.services(of: plan.name), to: wanted)
+    }
+
     /// The handovers whose former service runs, or will run again by itself.
     func conflicts(_ engine: EngineClient) async throws -> [Handover] {
         if handovers.isEmpty { return [] }

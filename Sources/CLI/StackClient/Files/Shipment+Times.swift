@@ -25,8 +25,7 @@ extension Shipment {
     /// Leaves each mount whose files are unchanged at its present image, which is not uploaded again. The files of the
     /// others get their ``ShippedTimes``.
     mutating func setTimes(in plan: StackPlan, _ engine: EngineClient) async throws -> StackPlan {
-        let running = try await engine.get(
-            ["services"], try EngineClient.filters([EngineClient.stackFilter(plan.name)]), as: [Docker.Service].self)
+        let running = try await engine.services(ofStack: plan.name)
         var uses: [(service: Int, mount: Int, succession: Succession)] = []
         for (index, service) in plan.services.enumerated() {
             let former = running.first { $0.Spec.Name == service.spec.name }?.Spec.TaskTemplate?.ContainerSpec?.Mounts

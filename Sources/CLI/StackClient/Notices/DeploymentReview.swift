@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 import SwarmClient
 
-/// The things that a deployment takes away or leaves behind. Deployments and previews get the same review.
+/// The third phase of a deployment: the things that it takes away or leaves behind. A preview gets the same review.
 struct DeploymentReview {
     /// They change no exit code.
     var notices: [String] = []
@@ -85,60 +85,90 @@ struct DeploymentReview {
     }
 }
 
-extension StackDeployment {
-    func review(prunes: Bool, isPreview: Bool = true) async throws -> DeploymentReview {
-        var review = DeploymentReview()
+extension DeploymentReview {
+    /// Runs all checks that precede a deployment's first change, and prints the notices.
+    ///
+    /// - Throws: ``CommandFailure`` with the first check's refusals.
+    init(approving survey: StackSurvey, _ files: StagedFiles, _ engine: EngineClient) async throws {
+        let preflight = Preflight(survey, engine)
+        try preflight.checkPolicy()
+        try preflight.checkPruning()
+        try await self.init(of: survey, folderRefusals: files.folderRefusals, isPreview: false, engine)
+        let reasons = refusals + (survey.policy.prunes ? [] : handovers.map(\.refusal))
+        guard reasons.isEmpty else { throw CommandFailure("nothing was deployed: " + reasons.joined(separator: "\n")) }
+        try await preflight.checkRoutes()
+        try await preflight.checkAcceptance()
+        notices.forEach(engine.output.warning)
+    }
+
+    init(of survey: StackSurvey, folderRefusals: [String], isPreview: Bool, _ engine: EngineClient) async throws {
+        let (plan, policy) = (survey.plan, survey.policy)
+        let renamings = try await VolumeRenaming.all(in: survey, engine)
+        self.init(renamings: renamings)
         // A script that does not wait may create the folder next.
-        if wait.detach { review.notices = folderRefusals ?? [] } else { review.refusals = folderRefusals ?? [] }
-        let leftOver = prunes ? [] : surplusServices.compactMap(\.Spec.Name)
-        let deployed = objects.services(of: plan.name).filter {
-            !$0.isPreDeploy && !leftOver.contains($0.Spec.Name ?? "")
-        }
-        let renamings = try await volumeRenamings(prunes: prunes)
+        if policy.wait.detach { notices = folderRefusals } else { refusals = folderRefusals }
+        let leftOver = policy.prunes ? [] : survey.objects.surplusServices(for: plan).compactMap(\.Spec.Name)
+        let deployed = survey.deployed.filter { !$0.isPreDeploy && !leftOver.contains($0.Spec.Name ?? "") }
         let losses = StackLoss.all(by: plan, of: deployed.map(\.Spec)).filter { loss in
             !renamings.contains { $0.explains(loss) }
         }
-        review.add(losses, by: plan, isAllowed: policy.overrides.loss)
-        if !policy.overrides.loss {
-            review.refusals += emptied(plan.secrets, .secrets) + emptied(plan.configs, .configs)
-        }
-        review.renamings = renamings
+        add(losses, by: plan, isAllowed: policy.overrides.loss)
+        if !policy.overrides.loss { refusals += EmptiedPayloads(survey: survey).refusals }
         for renaming in renamings {
             // The managers decide whether the task waits, and say so in their answer to the update.
             if case .volume = renaming.kind, !isPreview, !policy.overrides.newVolumes { continue }
-            review.notices.append(renaming.notice(startsEmpty: policy.overrides.newVolumes))
+            notices.append(renaming.notice(startsEmpty: policy.overrides.newVolumes))
         }
-        let missing = try await missingExternalVolumes()
+        let missing = try await plan.missingExternalVolumes(engine)
         if policy.isStrict {
-            review.refusals += missing.map { $0 + ", or omit --strict" }
+            refusals += missing.map { $0 + ", or omit --strict" }
         } else {
-            review.notices += missing
+            notices += missing
         }
         if !leftOver.isEmpty {
-            review.notices.append(
+            notices.append(
                 "not in the files or their active profiles, but kept without --prune: "
                     + "\(leftOver.count == 1 ? "service" : "services") \(leftOver.joined(separator: ", "))")
         }
-        for conflict in try await succession.conflicts(engine) {
-            if prunes || conflict.mayBeRenaming && !policy.overrides.sharedVolumes {
-                review.handovers.append(conflict)
+        for conflict in try await VolumeSuccession(plan, survey.objects).conflicts(engine) {
+            if policy.prunes || conflict.mayBeRenaming && !policy.overrides.sharedVolumes {
+                handovers.append(conflict)
             } else {
-                review.sharers.insert(conflict.former.ID)
-                review.notices.append(
+                sharers.insert(conflict.former.ID)
+                notices.append(
                     "services \(conflict.successor) and \(conflict.formerName) both write to volume \(conflict.volume)")
             }
         }
-        review.notices += await splitVolumeNotices()
-        return review
+        notices += await SharedVolume.notices(for: plan, engine)
     }
 
-    /// - Throws: ``CommandFailure`` with the review's refusals.
-    func passedReview(prunes: Bool) async throws -> DeploymentReview {
-        let review = try await review(prunes: prunes, isPreview: false)
-        let refusals = review.refusals + (prunes ? [] : review.handovers.map(\.refusal))
-        guard refusals.isEmpty else {
-            throw CommandFailure("nothing was deployed: " + refusals.joined(separator: "\n"))
+    /// The anonymous volumes of a new service's predecessor, about which it waits for a choice; nil if there are none.
+    func predecessorVolumes(of service: String) -> [String]? {
+        let names = renamings.filter { $0.service == service && $0.kind == .service }.map(\.former.Volume)
+        return names.isEmpty ? nil : names
+    }
+}
+
+extension StackPlan {
+    /// A warning for each external volume that a service mounts and no node has.
+    fileprivate func missingExternalVolumes(_ engine: EngineClient) async throws -> [String] {
+        let mounted = Set(services.flatMap { $0.spec.task.container.mounts.compactMap(\.folderName) })
+        var missing = externalVolumes.filter { mounted.contains($0.key) && !$0.key.contains("{{") }
+        if missing.isEmpty { return [] }
+        do {
+            // A node may not have reported a new volume yet.
+            for attempt in 0...CommandLimits.externalVolumeRetries where !missing.isEmpty {
+                if attempt > 0 { try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds)) }
+                for volume in try await engine.clusterVolumes(.stored).Volumes { missing[volume.Name] = nil }
+                for name in missing.keys where attempt == 0 {
+                    // Plugins have volumes that no node reports.
+                    if (try? await engine.send("GET", ["volumes", name])) != nil { missing[name] = nil }
+                }
+            }
+        } catch let failure as CommandFailure where failure.httpStatus == 404 { return [] }
+        return missing.sorted { $0.key < $1.key }.map { name, place in
+            "\(place.lineDescription): volume \(name) is external, but no node has it, so a new task would get an empty "
+                + "one: check its name with `swarmctl volume ls --cluster`"
         }
-        return review
     }
 }

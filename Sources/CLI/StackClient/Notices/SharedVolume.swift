@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// A local volume that several tasks mount. With Compose they see the same files; here each node has its own volume.
 struct SharedVolume {
@@ -42,12 +43,10 @@ struct SharedVolume {
         "each node has its own volume \(name), so tasks of \(users.map(\.name).joined(separator: ", ")) on different nodes "
             + "do not see the same files. To share them, constrain the tasks to one node, or use network storage"
     }
-}
 
-extension StackDeployment {
     /// Names the shared volumes whose users' constraints allow more than one node.
-    func splitVolumeNotices() async -> [String] {
-        let volumes = SharedVolume.all(in: plan.services.map(\.spec))
+    static func notices(for plan: StackPlan, _ engine: EngineClient) async -> [String] {
+        let volumes = all(in: plan.services.map(\.spec))
         // The trial of a global service with the same constraints lists the nodes that they allow.
         var probes: [[Constraint]: ServiceSpec] = [:]
         for user in volumes.flatMap(\.users) where probes[user.task.placement.constraints] == nil {
@@ -58,7 +57,7 @@ extension StackDeployment {
             probe.task.placement.constraints = user.task.placement.constraints
             probes[user.task.placement.constraints] = probe
         }
-        let outcomes = await trial(Array(probes.values), [])
+        let outcomes = await engine.placementTrial(of: Array(probes.values))
         return volumes.filter { volume in
             let names = volume.users.compactMap { probes[$0.task.placement.constraints]?.name }
             let found = names.compactMap { outcomes[$0] }

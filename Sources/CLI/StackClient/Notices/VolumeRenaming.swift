@@ -61,6 +61,16 @@ struct VolumeRenaming: Hashable {
         }
     }
 
+    static func all(in survey: StackSurvey, _ engine: EngineClient) async throws -> [VolumeRenaming] {
+        let deployed = survey.deployed
+        let ids = Set(deployed.map(\.ID))
+        let mounts = survey.slotVolumes.filter { $0.Written && ids.contains($0.ServiceID) }
+        if mounts.isEmpty { return [] }
+        return all(
+            from: deployed.map(\.Spec), mounts, to: survey.plan.services.map(\.spec),
+            existing: Set(try await engine.clusterVolumes(.stored).Volumes.map(\.Name)), prunes: survey.policy.prunes)
+    }
+
     /// - Parameter startsEmpty: `--new-volumes` is given.
     func notice(startsEmpty: Bool) -> String {
         let slot = "\(service).\(former.Slot)"
@@ -85,53 +95,5 @@ struct VolumeRenaming: Hashable {
     func explains(_ loss: StackLoss) -> Bool {
         guard case .named = kind, case .mount("", former.Target, _) = loss.subject else { return false }
         return loss.service == service
-    }
-}
-
-extension StackDeployment {
-    func volumeRenamings(prunes: Bool) async throws -> [VolumeRenaming] {
-        let deployed = objects.services(of: plan.name)
-        let ids = Set(deployed.map(\.ID))
-        let mounts = slotVolumes.filter { $0.Written && ids.contains($0.ServiceID) }
-        if mounts.isEmpty { return [] }
-        return VolumeRenaming.all(
-            from: deployed.map(\.Spec), mounts, to: plan.services.map(\.spec),
-            existing: Set(try await engine.clusterVolumes(.stored).Volumes.map(\.Name)), prunes: prunes)
-    }
-
-    /// The anonymous volumes of a new service's predecessor, about which it waits for a choice; nil if there are none.
-    func predecessorVolumes(of service: String) -> [String]? {
-        let names = renamings.filter { $0.service == service && $0.kind == .service }.map(\.former.Volume)
-        return names.isEmpty ? nil : names
-    }
-
-    /// Carries out `--new-volumes` for a service that was just deployed.
-    func startEmpty(_ service: String) async throws {
-        guard policy.overrides.newVolumes else { return }
-        for mount in try await engine.slotVolumes(of: [service]) where mount.Renamed {
-            try await engine.useVolume(mount.query + [("empty", "1")])
-        }
-    }
-
-    /// A warning for each external volume that a service mounts and no node has.
-    func missingExternalVolumes() async throws -> [String] {
-        let mounted = Set(plan.services.flatMap { $0.spec.task.container.mounts.compactMap(\.folderName) })
-        var missing = plan.externalVolumes.filter { mounted.contains($0.key) && !$0.key.contains("{{") }
-        if missing.isEmpty { return [] }
-        do {
-            // A node may not have reported a new volume yet.
-            for attempt in 0...CommandLimits.externalVolumeRetries where !missing.isEmpty {
-                if attempt > 0 { try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds)) }
-                for volume in try await engine.clusterVolumes(.stored).Volumes { missing[volume.Name] = nil }
-                for name in missing.keys where attempt == 0 {
-                    // Plugins have volumes that no node reports.
-                    if (try? await engine.send("GET", ["volumes", name])) != nil { missing[name] = nil }
-                }
-            }
-        } catch let failure as CommandFailure where failure.httpStatus == 404 { return [] }
-        return missing.sorted { $0.key < $1.key }.map { name, place in
-            "\(place.lineDescription): volume \(name) is external, but no node has it, so a new task would get an empty "
-                + "one: check its name with `swarmctl volume ls --cluster`"
-        }
     }
 }

@@ -80,6 +80,9 @@ package final class DeploymentRecorder: CommandRecord {
         }
     }
 
+    /// Whether a newer deployment has changed the service, which this one must not overwrite or remove.
+    func isOvertaken(_ service: String) -> Bool { view?.Overtaken.contains(service) == true }
+
     // MARK: Notes for the next report
 
     package func describe(commit: String, author: String, subject: String) {

@@ -8,6 +8,15 @@ extension EngineClient {
         ("label", "\(StackLabels.namespace)=\(name)")
     }
 
+    func services(ofStack name: String) async throws -> [Docker.Service] {
+        try await get(["services"], try EngineClient.filters([EngineClient.stackFilter(name)]))
+    }
+
+    /// The stack keeps its revisions, even if this was its last service.
+    func removeKeepingHistory(service id: String) async throws {
+        try await send("DELETE", ["services", id], [("history", "keep")])
+    }
+
     /// Replaces the service's spec, and prints the daemon's warnings.
     ///
     /// - Parameter scales: whether the spec's replica count overrides the one that autoscaling chose.
@@ -70,6 +79,23 @@ extension EngineClient {
             if failure.isUnknownRoute { return [] }
             failure.message = "\(outcome): \(failure.message)"
             throw failure
+        }
+    }
+
+    /// Asks the managers for a trial placement. Returns the outcomes by service name; empty if the request fails.
+    func placementTrial(of specs: [ServiceSpec], removing removed: [Docker.Service] = []) async
+        -> [String: Docker.TrialOutcome]
+    {
+        if specs.isEmpty { return [:] }
+        let request = Docker.PlacementTrial(Services: specs.map(Docker.ServiceSpec.init), Removed: removed.map(\.ID))
+        do {
+            let outcomes: [Docker.TrialOutcome] = try await newer {
+                try await post(["services", "placement"], [], request)
+            }
+            return Dictionary(outcomes.map { ($0.Name, $0) }) { first, _ in first }
+        } catch {
+            output.warning("cannot check whether there are nodes for the tasks: \(error)")
+            return [:]
         }
     }
 

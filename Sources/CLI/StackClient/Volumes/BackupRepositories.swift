@@ -12,11 +12,13 @@ package enum BackupRepositories {
 
     package static func all(_ engine: EngineClient) async throws -> [Docker.Repository] { try await engine.get(path) }
 
-    /// The locations that the cluster does not know, each once.
-    static func missing(_ locations: [String], _ engine: EngineClient) async throws -> [String] {
+    /// The locations that the plan names and the cluster does not know, each once. Only administrators can add them.
+    static func missing(for plan: StackPlan, _ engine: EngineClient) async throws -> [String] {
+        let labels = plan.services.flatMap(\.spec.backupLabels.values)
+        let locations = Set(labels.compactMap { $0[BackupPolicy.Label.repository.rawValue].map(BackupRepository.name) })
         if locations.isEmpty { return [] }
         var known = Set(try await all(engine).map(\.Name))
-        return locations.filter { known.insert(BackupRepository.name(of: $0)).inserted }
+        return locations.sorted().filter { known.insert(BackupRepository.name(of: $0)).inserted }
     }
 
     /// Adds a repository with the credentials in this process's environment.

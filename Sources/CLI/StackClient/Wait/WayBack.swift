@@ -1,4 +1,3 @@
-import Compose
 package import DockerSchema
 package import SwarmClient
 
@@ -57,29 +56,6 @@ extension Docker.ServiceSpec {
         var own = TaskTemplate
         own?.ForceUpdate = other.TaskTemplate?.ForceUpdate
         return own == other.TaskTemplate
-    }
-}
-
-extension StackDeployment {
-    /// Appends the way back to the failure of a deployment that is not undone.
-    func withWayBack(_ failure: CommandFailure) async -> CommandFailure {
-        let hasWaited = failure.status == .notReached || failure.status == .timedOut
-        // A rollback would also undo another deployment.
-        guard !failure.isOvertaken, failure.disconnection == nil, failure.httpStatus != 503,
-            hasWaited || memory != .nothing, memory != .refused
-        else { return failure }
-        // The revision of a deployment that ended halfway is not stored yet.
-        await rememberOutcome()
-        var before = UInt64.max
-        if case .revision(let number) = memory { before = number }
-        guard let history = try? await engine.revisions(ofStack: plan.name),
-            let look = try? await StackSnapshot(at: plan.name, engine), !hasOtherChanges(in: look)
-        else { return failure }
-        var failure = failure
-        if let line = WayBack.line(history, before: before, services: look.services, kind: "stack", name: plan.name) {
-            failure.message += "\n" + line
-        }
-        return failure
     }
 }
 

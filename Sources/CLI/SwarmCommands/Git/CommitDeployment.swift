@@ -54,7 +54,7 @@ struct CommitDeployment {
         do {
             if try await engine.rememberStack(job.Stack) != job.ReturnTo { unfinished = job.ReturnTo }
             if let refusal { throw refusal }
-            guard var deployment = try await prepared(returningTo: unfinished, &report) else {
+            guard let deployment = try await prepared(returningTo: unfinished, &report) else {
                 (report.IsUnchanged, report.Revision) = (true, job.Baseline?.Revision)
                 return report
             }
@@ -77,9 +77,9 @@ struct CommitDeployment {
                     try await engine.get(["nodes"], as: [Docker.Node].self)
                 }
                 if unfinished != nil, !hasBegun, !isInterrupted {
-                    var former = StackDeployment(
+                    let former = StackDeployment(
                         StackPlan(withoutObjects: job.Stack), .commit(returningTo: unfinished), engine)
-                    let outcome = await former.end(after: failure)
+                    let outcome = await former.rollBack(after: failure)
                     if case .rollbackDue = outcome { isRollbackDue = true }
                     failure = outcome.failure ?? failure
                 }
@@ -155,11 +155,9 @@ struct CommitDeployment {
         let reusable = try await StackDeployment(plan, policy, engine).withoutUnsuitableImages(deployed)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(reusable))
         try await checkImages(of: plan, deployed: deployed)
-        var deployment = StackDeployment(plan, policy, engine)
-        try await deployment.checkBeforeBuilds()
-        try await deployment.buildImages()
-        CommitBuilds.finish(&deployment.plan)
-        return deployment
+        var built = try await StackDeployment(plan, policy, engine).buildAhead()
+        CommitBuilds.finish(&built)
+        return StackDeployment(built, policy, engine)
     }
 
     // MARK: The plan

@@ -95,7 +95,7 @@ struct StackDeploy: EngineCommand {
         var policy = await target.policy(for: plan, files, registry, engine)
         (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
         if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }
-        var deployment = StackDeployment(plan, policy, engine)
+        let deployment = StackDeployment(plan, policy, engine)
         if dryRun {
             let preview = try await deployment.preview()
             try preview.print(asJSON: json)

@@ -31,7 +31,7 @@ struct StackDiff: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let plan = try await target.plan(files, engine, strictly: "nothing was compared")
-        var deployment = StackDeployment(plan, await target.policy(for: plan, files, registry, engine), engine)
+        let deployment = StackDeployment(plan, await target.policy(for: plan, files, registry, engine), engine)
         let preview = try await deployment.preview()
         try preview.print(asJSON: json)
         if preview.hasChanges { throw ExitCode(2) }

@@ -85,11 +85,7 @@ struct StackRun: ProgramCommand, WaitingCommand {
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
         policy.registry = await registry.limited(to: plan, engine).choice
         (policy.wait, policy.buildsAll, policy.isStrict) = (Waiting(limit: limit, quiet: quiet), build, files.strict)
-        var kept = plan
-        // A dependency may fail until the command has set it up.
-        kept.rollsBack = false
-        var deployment = StackDeployment(kept, policy, engine)
-        let job = try await deployment.createCommand(request, of: key, startsDependencies: !noDeps)
+        let job = try await OneOffCommand(plan, policy, engine).create(request, of: key, startsDependencies: !noDeps)
         for warning in job.Warnings ?? [] { Console.warning(warning) }
         return try await CommandSession(
             engine: engine, job: job.ID, hasTerminal: request.Tty == true, hasInput: request.OpenStdin == true,

@@ -137,7 +137,8 @@ private struct StackAnswers {
             }
             pinned.task.forceUpdate = 3
             objects.services = [Docker.Service(ClusterModel.Service(id: ServiceID(value: 1), spec: pinned))]
-            guard case .keep(_, let kept) = try objects.step(for: service, resolution: .never, restarts: false) else {
+            guard case .keep(_, let kept) = try objects.step(for: service, .init(resolution: .never, prunes: false))
+            else {
                 Issue.record("\(file.name): a second deployment would change \(spec.name)")
                 continue
             }

@@ -60,9 +60,9 @@ import Testing
     @Test func aTakenHostIsRefusedBeforehand() {
         let (web, other) = (spec("web", ["swarm.http": "a.test"]), spec("other", ["swarm.http": "a.test"]))
         #expect(
-            StackDeployment.conflict(among: [web], [other], doorPorts: FrontDoor.ports)
+            RouteConflict.first(among: [web], [other], doorPorts: FrontDoor.ports)
                 == "service web: a.test is already served by service 'other'")
-        #expect(StackDeployment.conflict(among: [web], [], doorPorts: FrontDoor.ports) == nil)
+        #expect(RouteConflict.first(among: [web], [], doorPorts: FrontDoor.ports) == nil)
     }
 
     @Test func servicesThatShareAHostChangeItsCertificateTogether() {

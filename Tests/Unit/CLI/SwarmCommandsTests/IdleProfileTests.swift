@@ -24,7 +24,7 @@ import Testing
         let spec = try objects.wanted(old, resolution: .never).spec
         objects.services = [Docker.Service(ClusterModel.Service(id: ServiceID(value: 1), spec: spec))]
         objects.idleProfiles = idle
-        guard case .update(_, let desired) = try objects.step(for: new, resolution: .never, restarts: false) else {
+        guard case .update(_, let desired) = try objects.step(for: new, .init(resolution: .never, prunes: false)) else {
             return nil
         }
         return desired.task.container.host.appArmorProfile

@@ -1,0 +1,59 @@
+import AccessSchema
+package import ClusterModel
+package import DockerSchema
+package import SwarmClient
+
+extension EngineClient {
+    /// - Returns: the stack's current revision number; 0 if it has no services.
+    package func rememberStack(_ name: String) async throws -> UInt64 {
+        try await newer { try await post(["stacks", name, "revisions"], as: Docker.RevisionNumber.self) }.Number
+    }
+
+    /// - Parameters:
+    ///   - number: nil for the latest revision that differs from the current state.
+    ///   - forgets: whether to delete the later revisions.
+    ///   - isOwn: whether only the changes of the current deployment are undone.
+    /// - Returns: the number of the restored revision.
+    package func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false, isOwn: Bool = false)
+        async throws
+        -> UInt64
+    {
+        var query = number.map { [("to", String($0))] } ?? []
+        if forgets { query.append(("forget", "1")) }
+        if isOwn { query.append(("own", "1")) }
+        return try await newer {
+            try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
+        }.Number
+    }
+
+    /// The hooks and conditions of the stack's services; empty if the cluster keeps no revisions.
+    package func procedures(ofStack name: String) async throws -> [ServiceProcedure] {
+        do {
+            let revisions: [AccessJSON.Revision] = try await get(["stacks", name, "revisions"])
+            return try (revisions.first?.Procedures ?? []).map { try $0.procedure() }
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) || failure.isBlockedByProxy
+        {
+            return []
+        }
+    }
+
+    /// The service specs of all revisions of the stack.
+    package func rememberedSpecs(ofStack name: String) async throws -> [Docker.ServiceSpec] {
+        do {
+            return try await revisions(ofStack: name).flatMap(\.Services)
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
+            // No revisions: the stack has none, the daemon is too old, or a node cannot read them yet.
+            return []
+        }
+    }
+
+    /// Newest first.
+    package func revisions(ofStack name: String) async throws -> [Docker.Revision] {
+        try await newer { try await get(["stacks", name, "revisions"]) }
+    }
+
+    /// Newest first.
+    package func revisions(ofService name: String) async throws -> [Docker.Revision] {
+        try await newer { try await get(["services", name, "revisions"]) }
+    }
+}

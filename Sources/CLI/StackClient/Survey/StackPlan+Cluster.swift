@@ -1,0 +1,107 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import SwarmClient
+
+/// Adapts a plan to the cluster's versions and deployed services, and refuses what the cluster cannot apply.
+extension StackPlan {
+    /// - Throws: ``CommandFailure`` for an unsupported log option, unless the service already has it.
+    func checkLogDrivers(_ objects: StackObjects) throws {
+        let faults = services.compactMap { service -> String? in
+            guard let fault = logFaults[service.spec.name] else { return nil }
+            let existing = objects.service(named: service.spec.name)
+            let stored = existing?.Spec.TaskTemplate?.LogDriver.flatMap(LogDriver.init)
+            return stored == service.spec.task.logDriver ? nil : fault.description
+        }
+        if !faults.isEmpty { throw CommandFailure(faults.joined(separator: "\n")) }
+    }
+
+    /// Rejects turning a plain directory volume into a network share or plugin volume, which would hide its data.
+    ///
+    /// - Throws: ``CommandFailure`` that says where the data is and how to migrate it.
+    func checkVolumes(_ objects: StackObjects, _ engine: EngineClient) async throws {
+        let moves = volumeMoves.compactMap { move -> (move: VolumeMove, services: [String])? in
+            let services = objects.services.filter { $0.Spec.TaskTemplate?.usesFolder(move.volume) == true }
+            return services.isEmpty ? nil : (move, services.compactMap(\.Spec.Name).sorted())
+        }
+        guard !moves.isEmpty else { return }
+        let root = try await engine.get(["info"], as: Docker.Info.self).DockerRootDir
+        let names = try await engine.nodeNames()
+        let tasks = try await engine.get(["tasks"], as: [Docker.Task].self)
+        let faults = moves.map { move, services in
+            let holders = Set(tasks.filter { $0.Spec.usesFolder(move.volume) }.compactMap(\.NodeID))
+            return move.message(
+                folder: "\(root)/volumes/\(move.volume)/_data", nodes: holders.map { names[$0] ?? $0 }.sorted(),
+                services: services)
+        }
+        throw CommandFailure(faults.joined(separator: "\n"))
+    }
+
+    /// Finds the services whose `userns_mode: auto` may be as old as their tasks.
+    mutating func deferUserNamespaces(_ objects: StackObjects, _ engine: EngineClient) async throws {
+        let lacking = services.indices.filter { index in
+            let spec = services[index].spec
+            guard spec.task.container.userNamespace == .auto, let present = objects.service(named: spec.name) else {
+                return false
+            }
+            return present.Spec.TaskTemplate?.ContainerSpec?.Labels?[UserNamespace.label] == nil
+        }
+        if lacking.isEmpty { return }
+        let known = try await engine.procedures(ofStack: name).filter(\.appliesUserNamespace).map(\.service)
+        for index in lacking { services[index].appliesUserNamespace = known.contains(services[index].spec.name) }
+    }
+
+    /// See ``StackObjects/idleProfiles``.
+    func idleProfiles(_ engine: EngineClient) async throws -> Set<String> {
+        let profiles = Set(services.map(\.spec.task.container.host.appArmorProfile)).subtracting([""])
+        guard !profiles.isEmpty else { return [] }
+        if try await engine.hasNode(before: StoredFeature.access.since) { return profiles }
+        let protections = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.shownProtections
+        return protections.usesAppArmor ? [] : [HostSettings.noAppArmorProfile]
+    }
+
+    /// Adapts `entrypoint: ""` for daemons before 0.3.0, whose containers would not start without an entrypoint.
+    mutating func adaptEntrypoints(_ engine: EngineClient) async throws {
+        guard services.contains(where: \.hasNoEntrypoint) else { return }
+        let daemon = try await engine.get(["version"], as: Docker.VersionInfo.self).Version
+        guard let version = EngineVersion(daemon), version < EngineVersion(0, 3, 0) else { return }
+        for name in fillEntrypoints() {
+            engine.output.warning(
+                "service \(name) keeps its image's entrypoint, because the daemon is of version \(version)")
+        }
+    }
+
+    /// Replaces each empty entrypoint with the service's command.
+    ///
+    /// - Returns: services without a command, which run the image's entrypoint.
+    mutating func fillEntrypoints() -> [String] {
+        var unfilled: [String] = []
+        for index in services.indices where services[index].hasNoEntrypoint {
+            let words = services[index].spec.task.container.arguments
+            services[index].spec.task.container.command = words
+            services[index].spec.task.container.arguments = []
+            if words.isEmpty { unfilled.append(services[index].spec.name) }
+            // The job's command would otherwise be appended to the service's.
+            if let hook = services[index].preDeploy, hook.entrypoint.isEmpty, hook.image == nil {
+                services[index].preDeploy?.entrypoint = hook.command
+                services[index].preDeploy?.command = []
+            }
+        }
+        return unfilled
+    }
+}
+
+extension ServicePlan {
+    fileprivate var hasNoEntrypoint: Bool { spec.task.container.command == [""] }
+}
+
+extension Docker.TaskSpec {
+    /// Whether its containers mount this volume as a plain directory of the node.
+    fileprivate func usesFolder(_ volume: String) -> Bool {
+        (ContainerSpec?.Mounts ?? []).contains { mount in
+            let driver = mount.VolumeOptions?.DriverConfig
+            return mount.mountType == "volume" && mount.Source == volume
+                && VolumeDefinition(driver: driver?.Name ?? "", options: driver?.Options ?? [:]).isFolder
+        }
+    }
+}

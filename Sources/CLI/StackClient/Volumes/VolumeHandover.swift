@@ -1,0 +1,81 @@
+import DockerSchema
+package import SwarmClient
+
+/// Keeps a renamed service from running next to its former self on the same volume, in rollbacks.
+extension EngineClient {
+    /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
+    /// rollback would start the new writers while these still stop.
+    func removeWriters(ofStack name: String, beforeReturningTo number: UInt64, _ wait: Waiting) async throws {
+        guard number > 0, let back = try await succession(ofStack: name, returningTo: number) else { return }
+        for id in Set(back.volumes.handovers.map(\.former.ID)).sorted() {
+            try await removeKeepingHistory(service: id)
+        }
+        // Giving up here would leave the stack without either service.
+        try await back.volumes.awaitFormerWriters(self, wait, addsGracePeriod: true)
+    }
+
+    /// - Parameter number: nil for the revision that the managers choose.
+    /// - Returns: nil if there is no such revision, which the rollback itself reports.
+    func succession(
+        ofStack name: String, returningTo number: UInt64?
+    ) async throws -> (number: UInt64, volumes: VolumeSuccession)? {
+        let history: [Docker.Revision]
+        do {
+            history = try await revisions(ofStack: name)
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
+            return nil
+        }
+        // Daemons before 0.5.0 name no target, and choose the revision before the current one.
+        let chosen = history.dropFirst().first { $0.RollbackTarget != false }
+        let found = number == nil ? chosen : history.first(where: { $0.Number == number })
+        guard let target = found else { return nil }
+        let services = try await self.services(ofStack: name)
+        return (target.Number, VolumeSuccession(of: name, from: services, to: target.Services))
+    }
+
+    /// Refuses a rollback that would start a volume's new writer while the old one stops, and waits for old writers that
+    /// are stopping already. It stops none itself: the stack would be left without them if the managers then refused
+    /// the rollback.
+    package func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: Waiting) async throws {
+        guard let back = try await succession(ofStack: name, returningTo: number) else { return }
+        let conflicts = try await back.volumes.conflicts(self)
+        for service in back.volumes.changedImages where conflicts.isEmpty {
+            output.warning(
+                "\(service) returns to another image, and its data stays as it is. If that image cannot read the data, "
+                    + "deploy the present one again, or restore a backup")
+        }
+        if conflicts.isEmpty { return try await back.volumes.awaitFormerWriters(self, wait) }
+        let lines = conflicts.map { conflict -> String in
+            let former = conflict.formerName
+            let problem =
+                "service \(conflict.successor) would start while \(former) still writes to volume \(conflict.volume). "
+            guard conflict.former.Spec.Mode?.Replicated != nil else {
+                return problem + "Deploy the earlier files with --prune, which stops \(former) first"
+            }
+            return problem + "Run `swarmctl service scale \(former)=0`, then "
+                + "`swarmctl stack rollback --to \(back.number) \(name)`"
+        }
+        throw CommandFailure("nothing was rolled back: " + lines.joined(separator: "\n"))
+    }
+}
+
+extension VolumeSuccession.Handover {
+    var refusal: String {
+        "service \(successor) would write to volume \(volume) together with \(formerName), which is not in the files or "
+            + "their active profiles; two writers can destroy the data. If both are meant to run, add --allow-shared-volumes. "
+            + "If \(successor) replaces \(formerName), run `swarmctl service rm \(formerName)`, or add --prune, which first "
+            + "removes all services that are not in the files"
+    }
+}
+
+extension StackPreview {
+    /// Notes on each new writer that it waits for the former one, or without `--prune` is refused.
+    mutating func note(_ conflicts: [VolumeSuccession.Handover], prunes: Bool) {
+        for conflict in conflicts {
+            guard let index = services.firstIndex(where: { $0.name == conflict.successor }) else { continue }
+            let order = "starts once \(conflict.formerName) has stopped writing to volume \(conflict.volume)"
+            services[index].notes.append(prunes ? order : "would be refused: \(conflict.refusal)")
+            if !prunes { hasSecondWriter = true }
+        }
+    }
+}
