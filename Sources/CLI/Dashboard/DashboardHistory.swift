@@ -1,5 +1,4 @@
 import AccessSchema
-import ArgumentParser
 import DockerSchema
 import SourceSchema
 import StackClient
@@ -155,7 +154,7 @@ extension EngineClient {
             _ = try await rollBackStack(name, to: number)
         case .remove:
             // A browser that stops waiting must not leave half a stack. The removal's waits have a timeout.
-            try await Task { try await StackRemove.parse(["--quiet", "--", name]).run(self) }.value
+            try await Task { try await StackRemoval(of: [name], Waiting(quiet: true), self).run() }.value
         case .pause: try await send("POST", ["stacks", name, "source", "pause"])
         case .resume: try await send("POST", ["stacks", name, "source", "resume"])
         case .retry: try await send("POST", ["stacks", name, "source", "sync"], [("deploy", "1")])

@@ -2,8 +2,6 @@ package import SwarmClient
 
 /// The limits that only commands have.
 extension CommandLimits {
-    /// How long `stack rm` waits before it looks for nodes that are down.
-    static let quietRemoval = Duration.seconds(5)
     /// Files per stack whose keys the managers are asked for.
     static let encryptedFiles = 256
     /// How long a resumed log must stay open before its next loss counts as a new outage.

@@ -8,6 +8,11 @@ package import SourceSchema
 package import SwarmClient
 
 extension EngineClient {
+    /// Newest first.
+    package func deployments(ofStack name: String, id: String? = nil) async throws -> [DeploymentView] {
+        try await newer { try await get(["stacks", name, "deployments"], id.map { [("id", $0)] } ?? []) }
+    }
+
     /// The last output of the services that a failed deployment's error names, also of removed ones. Empty if its client
     /// has recorded the failure, which then has that output. The leader's errors quote no program.
     package func lastOutput(of deployment: DeploymentView) async throws -> [String] {

@@ -1,13 +1,9 @@
-package import ArgumentParser
-import Compose
-import DockerSchema
-import Glibc
-import SourceSchema
+import ArgumentParser
 import StackClient
-package import SwarmClient
+import SwarmClient
 
-package struct StackRemove: EngineCommand {
-    package static let configuration = CommandConfiguration(
+struct StackRemove: EngineCommand {
+    static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove stacks",
         discussion: """
             Cancels running deployments, removes the services, networks, secrets and configs, and waits until all tasks \
@@ -17,141 +13,15 @@ package struct StackRemove: EngineCommand {
               swarmctl stack rm shop
             """, aliases: ["down"])
 
-    @OptionGroup package var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
     @Argument(help: "Names of the stacks", transform: Pasted.name) var names: [String]
 
-    package init() {}
-
-    package func validate() throws {
+    func validate() throws {
         if names.contains("") { throw ValidationError("the name of a stack cannot be empty") }
     }
 
-    package func run(_ engine: EngineClient) async throws {
-        var removed: [String: String] = [:]
-        var found: Set<String> = []
-        for name in names {
-            try await cancelDeployments(of: name, engine)
-            let services = try await engine.get(
-                ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
-            for service in services.sorted(by: { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }) {
-                try await engine.send("DELETE", ["services", service.ID])
-                say("Removing service \(service.Spec.Name ?? service.ID)")
-                removed[service.ID] = service.Spec.Name ?? ""
-                found.insert(name)
-            }
-        }
-        if !wait.detach { try await waitForTasks(of: removed, engine) }
-        for name in names {
-            // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
-            // services, so delete that explicitly.
-            if !found.contains(name) { try await removeHistory(of: name, engine) }
-            // Older daemons and proxies do not answer this. A maintenance that is left shows in `status`.
-            if (try? await engine.maintenance(ofStack: name))?.On == true {
-                try await engine.endMaintenance(ofStack: name)
-                say("Ending the maintenance of \(name)")
-                found.insert(name)
-            }
-            let count = try await removeObjects(of: name, engine)
-            if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }
-            if !wait.quiet, (try? await engine.variableList(ofStack: name))?.Names.isEmpty == false {
-                Console.error("The stored variables are kept: `swarmctl stack env rm --all \(name)` removes them")
-            }
-            if (try? await engine.get(["stacks", name, "source"], as: SourceView.self))?.Kind == .followed {
-                Console.error("WARNING: the next commit deploys stack \(name) again: `swarmctl git unfollow \(name)`")
-            }
-        }
-    }
-
-    private func say(_ text: String) {
-        if !wait.quiet { Console.line(text) }
-    }
-
-    /// A running deployment, or its rollback, would create services again.
-    private func cancelDeployments(of name: String, _ engine: EngineClient) async throws {
-        do {
-            for deployment in try await engine.deployments(ofStack: name) where !deployment.isFinished {
-                do {
-                    try await engine.send("POST", ["stacks", name, "deployments", deployment.ID, "cancel"])
-                } catch let failure as CommandFailure where [404, 409].contains(failure.httpStatus) {
-                    // It has ended meanwhile.
-                }
-            }
-        } catch let failure as CommandFailure where failure.lacksDeployments {
-            // The removal's own requests report a lack of rights.
-        }
-    }
-
-    /// Fails only for a lack of rights, because such a user may see no service of a stack that runs. Older daemons have
-    /// no histories.
-    private func removeHistory(of name: String, _ engine: EngineClient) async throws {
-        do { try await engine.send("DELETE", ["stacks", name, "revisions"]) } catch let failure as CommandFailure {
-            if failure.httpStatus == 403, !failure.isBlockedByProxy { throw failure }
-        }
-    }
-
-    private func removeObjects(of name: String, _ engine: EngineClient) async throws -> Int {
-        var objects = StackObjects()
-        try await objects.look(engine)
-        var failures: [String] = []
-        let all = objects.all(of: name)
-        for object in all {
-            do {
-                try await engine.send("DELETE", [object.kind, object.id])
-                say("Removing \(object.kind.dropLast()) \(object.name)")
-            } catch let failure as CommandFailure where failure.status == .refused {
-                // Another stack may use it; continue with the other objects.
-                failures.append(failure.message)
-            }
-        }
-        guard failures.isEmpty else { throw CommandFailure(failures.joined(separator: "; ")) }
-        return all.count
-    }
-
-    private func warnOfDownNodes(with tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient) async
-        -> Bool
-    {
-        // The removal goes on if a proxy refuses this request.
-        let nodes = (try? await engine.get(["nodes"], as: [Docker.Node].self)) ?? []
-        let down = nodes.filter { node in node.Status.State == "down" && tasks.contains { $0.NodeID == node.ID } }
-        for name in down.map({ $0.Description?.Hostname ?? $0.ID }) {
-            printer.end()
-            engine.output.warning(
-                "node \(name) is down, so its tasks cannot be stopped until it is back. To go on without waiting, "
-                    + "run `swarmctl stack rm --detach \(names.joined(separator: " "))`")
-        }
-        return !down.isEmpty
-    }
-
-    /// - Parameter services: the names by ID.
-    private func waitForTasks(of services: [String: String], _ engine: EngineClient) async throws {
-        // The API has no filter for the ID of a removed service, but its tasks' names begin with its own.
-        let prefix = services.values.reduce(services.values.first ?? "") {
-            String(zip($0, $1).prefix(while: ==).map(\.0))
-        }
-        let filters = try EngineClient.filters([("name", prefix)])
-        let clock = ContinuousClock()
-        let start = clock.now
-        let limit = try wait.limit()
-        var printer = ProgressPrinter(isQuiet: wait.quiet)
-        var hasWarned = false
-        while !services.isEmpty {
-            let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { task in
-                services[task.ServiceID ?? ""] != nil && !task.hasEnded
-            }
-            if tasks.isEmpty { break }
-            if !hasWarned, clock.now - start >= CommandLimits.quietRemoval {
-                hasWarned = await warnOfDownNodes(with: tasks, printer, engine)
-            }
-            printer.show("waiting for \(tasks.count) \(tasks.count == 1 ? "task" : "tasks") to stop", problems: [])
-            if let limit, clock.now - start >= limit {
-                printer.end()
-                throw CommandFailure(
-                    "\(tasks.count) tasks have not stopped after \(Humanize.seconds(limit)), but their services are removed",
-                    status: .timedOut)
-            }
-            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
-        }
-        printer.end()
+    func run(_ engine: EngineClient) async throws {
+        try await StackRemoval(of: names, try wait.value(), engine).run()
     }
 }

@@ -22,13 +22,6 @@ struct DeploymentChoice: ParsableArguments {
     }
 }
 
-extension EngineClient {
-    /// Newest first.
-    func deployments(ofStack name: String, id: String? = nil) async throws -> [DeploymentView] {
-        try await newer { try await get(["stacks", name, "deployments"], id.map { [("id", $0)] } ?? []) }
-    }
-}
-
 extension [DeploymentView] {
     /// The deployment that has the turn, else the newest unfinished one, else the newest. The array is not empty.
     package var present: DeploymentView { first(where: \.hasTurn) ?? first { !$0.isFinished } ?? self[0] }
