@@ -1,4 +1,4 @@
-"""What lab tests in Python are built on. Tests/README.md shows how to write one."""
+"""The harness of the scenarios. Tests/README.md shows how to write one."""
 
 from .case import CLIENTS, IMAGE, LabCase, Result, basic, slow
 from .commands import TIMEOUT_SECONDS, Fault, eventually, run, wait_for

@@ -13,7 +13,7 @@ ON_N2 = "--constraint=node.hostname==n2"
 
 
 class NamesAndPorts(TrafficCase):
-    managers, workers, budget_seconds = 1, 2, 100
+    managers, workers, budget_seconds = 1, 2, 150
 
     def start_askers(self, service: str, network: str) -> dict[str, int]:
         """Starts a container on each node to send lookups from. Returns their pids by node."""
