@@ -122,7 +122,9 @@ extension EngineAPI {
     func json(_ task: ClusterTask, _ tables: ClusterTables, sight: Sight = .whole) throws -> [UInt8] {
         let isOutline = sight != .whole
         var task = task
-        task.status.error = tables.advisedError(of: task)
+        // An assignment copies the whole task.
+        let error = tables.advisedError(of: task)
+        if error != task.status.error { task.status.error = error }
         if task.status.error.isEmpty, let wait = tables.leaseWait(of: task) { task.status.error = wait }
         let decrypted = isOutline ? task.decryptedSettings(in: tables) : nil
         let networkVersions = task.networks.map { tables.networks[$0.network]?.meta.version }

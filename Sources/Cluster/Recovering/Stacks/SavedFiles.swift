@@ -56,8 +56,8 @@ extension CoveredData {
 extension ClusterTables {
     /// A task's error. The wait for a missing folder first names the restore, if the service's folders have a backup.
     public func advisedError(of task: ClusterTask) -> String {
-        guard task.status.state == .pending, cluster?.kit != nil, task.status.cause == .bindMissing,
-            let stack = services[task.serviceID]?.spec.stack
+        guard task.status.state == .pending, task.status.statedCause?.kind(TaskCause.self) == .bindMissing,
+            cluster?.kit != nil, let stack = services[task.serviceID]?.spec.stack
         else { return task.status.error }
         let isSaved = storedVolumes { $0.service == task.serviceName && $0.folder?.use == .started }.contains {
             record in
