@@ -2,40 +2,50 @@ import Glibc
 import LinuxSystem
 import Logging
 import Primitives
+import Synchronization
 
 /// Kills the OOM killer's next victim when the machine thrashes, if that is a container's process.
 ///
 /// The kernel kills only when it can free nothing. Without swap it frees the code of running programs, which read it
 /// again at once, and a small machine can hang in that state for minutes. A limit on all containers would need the
 /// memory controller, which is off on a Raspberry Pi.
-struct ThrashingGuard: Sendable {
+final class ThrashingGuard: Sendable {
     private static let interval = Duration.seconds(2)
-    private static let timeout = Duration.seconds(20)
 
-    let containers: Cgroup
-    let log: Logger
+    private let containers: Cgroup
+    private let log: Logger
+    private let alarm = ThreadSignal()
+    private let isCancelled = Atomic(false)
+
+    init(containers: Cgroup, log: Logger) { (self.containers, self.log) = (containers, log) }
 
     /// Runs until cancelled.
     func run() async {
         // A container sees the counters of its whole host, but only its own processes.
         if OuterNamespace.current != nil || File.exists("/run/systemd/container") { return }
-        var shortage: MemoryShortage?
-        var since: Instant?
-        while (try? await PollTimer.wait(Self.interval)) != nil {
-            let former = exchange(&shortage, with: MemoryShortage(at: Clock.now) { (try? File.readText($0)) ?? "" })
-            guard let former, shortage?.isThrashing(since: former) == true else {
-                if exchange(&since, with: nil) != nil { munlockall() }
-                continue
+        // The threads of Swift's tasks would be waiting for the pages of other work.
+        await withTaskCancellationHandler {
+            do { try await OwnThread.run("memory") { self.watch() } } catch {
+                log.warning("swarmd cannot watch for thrashing: \(error)")
             }
-            guard let start = since else {
-                // swarmd keeps the pages that it reads from now on. If this fails, it is only slower.
-                mlockall(MCL_CURRENT | MCL_ONFAULT)
-                since = Clock.now
-                continue
-            }
-            if Clock.now - start < Self.timeout { continue }
-            killVictim()
-            since = Clock.now
+        } onCancel: {
+            isCancelled.store(true, ordering: .relaxed)
+            alarm.set()
+        }
+    }
+
+    private func watch() {
+        var watch = ThrashingWatch()
+        var isLocked = false
+        while true {
+            alarm.wait(until: Clock.now + Self.interval)
+            if isCancelled.load(ordering: .relaxed) { return }
+            let step = watch.step(MemoryShortage(at: Clock.now) { (try? File.readText($0)) ?? "" })
+            if step == .rest, isLocked { munlockall() }
+            // swarmd keeps the pages that it reads from now on. If this fails, it is only slower.
+            if step != .rest, !isLocked { mlockall(MCL_CURRENT | MCL_ONFAULT) }
+            isLocked = step != .rest
+            if step == .kill { killVictim() }
         }
     }
 
@@ -54,6 +64,36 @@ struct ThrashingGuard: Sendable {
     }
 }
 
+/// Decides from successive samples when swarmd locks its pages in memory, and when it kills.
+struct ThrashingWatch {
+    enum Step { case rest, lock, kill }
+
+    private static let timeout = Duration.seconds(20)
+
+    private var former: MemoryShortage?
+    private var thrashingSince: Instant?
+    private var lockedUntil: Instant?
+
+    /// Locks at a shortage's first sample: once the machine thrashes, a second one can take minutes.
+    mutating func step(_ shortage: MemoryShortage?) -> Step {
+        guard let shortage else {
+            self = ThrashingWatch()
+            return .rest
+        }
+        let now = shortage.time
+        defer { former = shortage }
+        guard let former, shortage.isThrashing(since: former) else {
+            let end = lockedUntil ?? now + Self.timeout
+            (thrashingSince, lockedUntil) = (nil, end)
+            return now < end ? .lock : .rest
+        }
+        let start = thrashingSince ?? former.time
+        let isDue = now - start >= Self.timeout
+        (thrashingSince, lockedUntil) = (isDue ? now : start, now + Self.timeout)
+        return isDue ? .kill : .lock
+    }
+}
+
 /// The kernel's counters at a moment when the machine has almost no memory left.
 struct MemoryShortage {
     private static let minimumRoomBytes = Double(24 << 20)
@@ -61,7 +101,7 @@ struct MemoryShortage {
     private static let minimumStalledShare = 0.5
     private static let ticksPerSecond = 100.0
 
-    private let time: Instant
+    let time: Instant
     private let majorFaults: Double
     /// The time in which all running programs waited for memory. Nil without PSI, which is off on a Raspberry Pi too.
     private let stalledSeconds: Double?

@@ -44,6 +44,20 @@ import Testing
         #expect(thrashes { $0.arcMiB = 32 })
     }
 
+    @Test func `Pages are locked at the first sample, and a kill follows 20 s of thrashing`() {
+        var watch = ThrashingWatch()
+        let steps = [0, 2, 18, 20, 22, 40].map { watch.step(Sample().shortage(at: $0)) }
+        #expect(steps == [.lock, .lock, .lock, .kill, .lock, .kill])
+        let afterwards = [watch.step(nil), watch.step(Sample().shortage(at: 100))]
+        #expect(afterwards == [.rest, .lock])
+    }
+
+    @Test func `A full machine that works gets the locked pages back`() {
+        var watch = ThrashingWatch()
+        let steps = [0, 18, 20, 60].map { watch.step(Sample(faults: 0).shortage(at: $0)) }
+        #expect(steps == [.lock, .lock, .rest, .rest])
+    }
+
     @Test func `Memory, swap, the page cache and the cache of ZFS are room`() {
         #expect(!thrashes { $0.availableMiB = 30 })
         #expect(!thrashes { $0.swapMiB = 100 })
