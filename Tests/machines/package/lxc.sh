@@ -73,7 +73,8 @@ END
     phase "without nesting"
     does "the container stops again" lxc-stop -n node --kill
     sed -i /allow_nesting/d /var/lib/lxc/node/config
-    start_container
+    # Without nesting, systemd-logind keeps failing, so the container may never reach multi-user.target.
+    does "the container starts" lxc-start -n node --logfile /run/lxc.log
     # It depends on the host's kernel whether LXC's profile then refuses the mounts of a container.
     comes_true "the daemon answers" 300 inside swarmctl info
     if inside swarmctl run --rm box:1 true; then
