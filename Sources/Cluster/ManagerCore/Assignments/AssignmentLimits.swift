@@ -15,6 +15,9 @@ public enum AssignmentLimits {
     /// How long workers that may know only outdated manager addresses keep their tasks: an operator has to give each a
     /// new address. In minutes, from the start of each leadership.
     public static let strandedMinutes = 60
+    /// Additional minutes that a cluster's only node may be silent. Its agent shares the leader's process, so the machine
+    /// is merely slow, and replacing its tasks would only restart them.
+    static let soleNodeMinutes = 5
     /// The agent's heartbeat period until a manager sends another.
     public static let firstHeartbeatSeconds = 5
     /// Heartbeats still timed by the longer period after a period change: the agent may first finish its current

@@ -59,6 +59,8 @@ public struct Dispatcher: Sendable {
     var sessions: [SessionID: Session] = [:]
     private var sessionOfNode: [NodeID: SessionID] = [:]
     private var heartbeatDeadlines = HeartbeatDeadlines()
+    /// Whether the cluster's only node has got its ``soleNodeGrace`` since it was last heard.
+    private var isSoleNodeExcused = false
     private var pace = ExpiryPace()
     private var contests = IdentityContests()
     /// The nodes that have registered with former host names.
@@ -121,6 +123,7 @@ public struct Dispatcher: Sendable {
     }
 
     private static let strandedGrace = Duration.seconds(60 * AssignmentLimits.strandedMinutes)
+    private static let soleNodeGrace = Duration.seconds(60 * AssignmentLimits.soleNodeMinutes)
 
     /// Registers an agent: sends its complete assignments and marks its node ready, unless another machine holds the
     /// node's identity.
@@ -169,6 +172,7 @@ public struct Dispatcher: Sendable {
         awaited.remove(node)
         pace.onRegister(node, now: now)
         heartbeatDeadlines[node] = now + session.timeout
+        isSoleNodeExcused = false
         directives.append(.write([.observeNode(node, status, description)]))
         directives += sendComplete(id, held: held, tables: tables)
         assertSound(node)
@@ -238,6 +242,7 @@ public struct Dispatcher: Sendable {
         let node = sessions.values[place].node
         sessions.values[place].lastHeard = now
         heartbeatDeadlines[node] = now + sessions.values[place].timeout
+        isSoleNodeExcused = false
         if let earlier = sessions.values[place].earlier {
             sessions.values[place].earlier = earlier.beats > 1 ? (earlier.period, earlier.beats - 1) : nil
         }
@@ -475,6 +480,12 @@ public struct Dispatcher: Sendable {
         let overdue = heartbeatDeadlines.overdue(at: now)
         let expired = overdue.prefix(pace.admit(overdue.map(\.value), now: now))
         for node in expired.map(\.key).sorted() {
+            let isSole = tables.nodes.count == 1 && tables.nodes[node]?.manager != nil
+            if isSole, !isSoleNodeExcused {
+                heartbeatDeadlines[node] = now + Dispatcher.soleNodeGrace
+                isSoleNodeExcused = true
+                continue
+            }
             stopWaiting(for: node)
             if let session = sessionOfNode.removeValue(forKey: node) {
                 sessions[session] = nil
@@ -482,7 +493,8 @@ public struct Dispatcher: Sendable {
             }
             assertSound(node)
             guard var status = tables.nodes[node]?.status, status.state != .down else { continue }
-            let silence = status.state == .disconnected ? Dispatcher.strandedGrace : tables.heartbeatTimeout
+            var silence = status.state == .disconnected ? Dispatcher.strandedGrace : tables.heartbeatTimeout
+            if isSole { silence += Dispatcher.soleNodeGrace }
             status.state = .down
             status.message = "heartbeat failure: nothing heard for \(silence)"
             status.cause = .heartbeatFailure

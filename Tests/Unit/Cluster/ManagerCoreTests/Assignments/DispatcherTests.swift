@@ -498,6 +498,26 @@ import Testing
         #expect(found == expected)
     }
 
+    @Test(arguments: [(0, [0, 0, 0, 1]), (1, [0, 1, 0, 0])])
+    mutating func theOnlyNodeMayBeSilentForFiveMoreMinutesEachTime(others: Int, expected: [Int]) throws {
+        var manager = Node(id: NodeID(using: &random), spec: NodeSpec(role: .manager))
+        manager.manager = ManagerStatus(raftID: 7, address: "10.0.0.1:2377")
+        try apply([.create(.node(manager))])
+        _ = register(manager.id, session: 1, at: start)
+        var found = [expiries(until: 100)]
+        dispatcher.onHeartbeat(SessionID(value: 1), now: start + .seconds(100))
+        for _ in 0..<others {
+            let worker = downWorker()
+            try apply([.create(.node(worker))])
+        }
+        found += [120, 410, 420].map { expiries(until: $0) }
+        #expect(found == expected)
+    }
+
+    private mutating func downWorker() -> Node {
+        Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker), status: NodeStatus(state: .down))
+    }
+
     @Test mutating func noNodeGoesDownWhileANewLeaderTakesSessions() throws {
         let nodes = try (0...180).map { _ in try node() }
         _ = dispatcher.onLeadership(tables, now: start)
