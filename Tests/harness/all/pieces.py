@@ -12,6 +12,7 @@ PACKAGE = "Tests/machines/package/package.sh"
 SHOP = "Tests/scenarios/shop/shop.sh"
 PROGRAMS = ".build/release"
 LAB_SHARES = 6
+PROMISE_SHARES = 4
 
 
 def tests() -> list[Piece]:
@@ -27,6 +28,18 @@ def tests() -> list[Piece]:
             Piece(f"tests/lab-{share}", f"{script} lab {share} {LAB_SHARES}", 600, peers, lab)
             for share in range(1, LAB_SHARES + 1)
         ),
+    ]
+
+
+def promise() -> list[Piece]:
+    run = f"Tests/scenarios/run.py {PROGRAMS}"
+    return [
+        Piece(
+            f"promise/{share}",
+            f"{run} --promise --lanes=3 $({run} --list | sed -n '{share}~{PROMISE_SHARES}s/ .*//p')",
+            1200,
+        )
+        for share in range(1, PROMISE_SHARES + 1)
     ]
 
 
@@ -69,7 +82,7 @@ def all_pieces(root: Path) -> list[Piece]:
     basic = "Tests/harness/runners/test.sh basic"
     return [
         *tests(),
-        Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1450),
+        *promise(),
         Piece("year", f"Tests/scenarios/year/run.py {PROGRAMS}", 1300, ("year-deps",)),
         Piece("mutants", "Tests/harness/runners/mutants.py", 1800),
         *matrix(root, "matrix", "--all --shrink", 900),

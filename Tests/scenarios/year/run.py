@@ -14,7 +14,7 @@ if len(sys.argv) != 2:
     sys.exit(__doc__)
 REPORT.unlink(missing_ok=True)
 tests = [f"scenario.Year.{name}" for name in vars(Year) if name.startswith("test_")]
-suite = Suite(Path(__file__).resolve().parent, "year", Year.budget_seconds, tests)
+suite = Suite(Path(__file__).resolve().parent, "year", Year.budget_seconds, tests, is_basic=False)
 outcomes = run_suites([suite], Path(sys.argv[1]), 1, RESULTS)
 if REPORT.exists():
     print(REPORT.read_text())
