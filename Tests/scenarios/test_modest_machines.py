@@ -106,6 +106,18 @@ class MissingFiles(MachineCase):
         self.swarmctl("service", "update", "--detach", "--force", f"{self.name}_bare")
         self.becomes(lambda: (self.listed("Problems", "mount-missing"), len(self.tasks(f"{self.name}_bare"))), ([], 1))
 
+    def test_bare_mount_point_below_a_writable_bind_is_a_problem(self) -> None:
+        for name in ("late", "early"):
+            share = f"{self.folder}/{name}/films"
+            self.sh(f"mkdir -p {share}; echo 'nas:/a {share} nfs nofail 0 0' >>/etc/fstab")
+        self.sh(f"mount -t tmpfs share {self.folder}/early/films")
+        binds = {"writer": "late:/media", "reader": "late:/media:ro", "served": "early:/media"}
+        self.deploy({"services": {name: IDLE | {"volumes": [f"{self.folder}/{bind}"]} for name, bind in binds.items()}})
+        self.sh("echo >>/etc/fstab")
+        self.becomes(
+            lambda: [text.split()[1] for text in self.listed("Problems", "mount-missing")], [f"{self.name}_writer"]
+        )
+
     def test_user_namespace_that_a_file_system_refuses_is_named(self) -> None:
         self.sh(f"mount --mkdir -t ramfs ram {self.folder}/ram")
         services = {"odd": IDLE | {"volumes": [f"{self.folder}/ram:/far"]}, "usual": IDLE}

@@ -39,6 +39,7 @@ lxc.idmap = u 0 100000 65536
 lxc.idmap = g 0 100000 65536
 lxc.apparmor.profile = generated
 lxc.apparmor.allow_nesting = 1
+lxc.cgroup2.memory.max = 1792M
 lxc.mount.auto = sys:mixed
 lxc.rootfs.path = dir:/var/lib/lxc/node/rootfs
 lxc.uts.name = node

@@ -27,6 +27,7 @@ install_in_container() {
     echo "$said"
     same "init has started a container" 1 "$(grep -c 'Checks passed: .*a test container' <<<"$said")"
     says "init gives Proxmox's line" "--dev0 /dev/net/tun" "$said"
+    same "the node has the container's memory" $((1792 << 20)) "$(inside swarmctl info --format '{{.MemTotal}}')"
 }
 
 report_container() {

@@ -230,7 +230,11 @@ final class Machine: NodePort {
     }
 
     static var cpus: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
-    static var memoryBytes: Int64 { Int64(sysconf(Int32(_SC_PHYS_PAGES))) * Int64(sysconf(Int32(_SC_PAGESIZE))) }
+    /// In LXC, only /proc/meminfo has the node's own memory: sysconf reports that of the host.
+    static var memoryBytes: Int64 {
+        MachineFigures.sizes(in: (try? File.readText("/proc/meminfo")) ?? "")["MemTotal"].map { Int64(clamping: $0) }
+            ?? Int64(sysconf(Int32(_SC_PHYS_PAGES))) * Int64(sysconf(Int32(_SC_PAGESIZE)))
+    }
 
     func description() async throws -> NodeDescription {
         var name = utsname()

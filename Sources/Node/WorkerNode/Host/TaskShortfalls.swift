@@ -88,11 +88,17 @@ struct BareMountPoint {
         }
     }
 
+    /// A bind of a folder above it counts too, unless that is read-only or the machine's root.
+    ///
     /// - Parameter mounts: a container's. With propagation, the file system has covered the folder there too.
     func isBound(in mounts: [MountInfo]) -> Bool {
         mounts.contains { mount in
-            mount.device == device && mount.root.pathNames.starts(with: root)
-                && !mounts.contains { $0.parent == mount.id && $0.mountPoint == mount.mountPoint }
+            let bound = mount.root.pathNames
+            let rest = root.dropFirst(bound.count)
+            let isAbove = root.starts(with: bound) && !mount.isReadOnly && rest.count < path.pathNames.count
+            guard mount.device == device, bound.starts(with: root) || isAbove else { return false }
+            let place = mount.mountPoint.pathNames + Array(rest)
+            return !mounts.contains { $0.parent == mount.id && place.starts(with: $0.mountPoint.pathNames) }
         }
     }
 
