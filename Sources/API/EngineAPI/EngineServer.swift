@@ -108,7 +108,7 @@ public struct EngineServer: Sendable {
                 }
                 isLogged = true
             }
-            try await Task.sleep(for: EngineLimits.metricsRetryPause)
+            try await Clock.sleep(for: EngineLimits.metricsRetryPause)
         }
     }
 }

@@ -1,6 +1,7 @@
 import Glibc
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import Logging
 import NIOCore
 import NIOPosix
@@ -49,7 +50,7 @@ struct PlainListener: Sendable {
                 }
                 known = reason
             }
-            try await Task.sleep(for: pause)
+            try await Clock.sleep(for: pause)
         }
     }
 

@@ -186,8 +186,10 @@ int clinux_execve(const char *path, char *const argv[], char *const envp[]) { re
 extern const char __executable_start;
 extern const char etext;
 
+void clinux_trim_heaps(void) { malloc_trim(0); }
+
 void clinux_trim_memory(void) {
-    malloc_trim(0);
+    clinux_trim_heaps();
     uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
     uintptr_t start = (uintptr_t)&__executable_start & ~(page - 1);
     uintptr_t end = (uintptr_t)&etext & ~(page - 1);

@@ -27,7 +27,7 @@ extension Manager {
     public func awaitSuccessors(of node: NodeID) async {
         let deadline = Clock.now + ManagerLimits.successorTimeout
         while Clock.now < deadline, !replica.tables.servicesNeedingLeader(after: node, now: Clock.wallTime).isEmpty {
-            guard (try? await Task.sleep(for: ManagerLimits.successorInterval)) != nil else { return }
+            guard (try? await Clock.sleep(for: ManagerLimits.successorInterval)) != nil else { return }
         }
     }
 
@@ -38,7 +38,7 @@ extension Manager {
         let deadline = Clock.now + LeaseLimits.farewellTimeout
         while true {
             let slots = replica.look { $0.slotsStopped(byRebootOf: node) }
-            guard !slots.isEmpty, Clock.now < deadline, (try? await Task.sleep(for: LeaseLimits.reviewInterval)) != nil
+            guard !slots.isEmpty, Clock.now < deadline, (try? await Clock.sleep(for: LeaseLimits.reviewInterval)) != nil
             else {
                 return slots.map {
                     "\($0) may be stopped until this manager is back: its node has not confirmed a longer lease "

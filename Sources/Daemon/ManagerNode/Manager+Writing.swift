@@ -207,7 +207,7 @@ extension Manager {
             do {
                 return try await body()
             } catch let error where error.isWorthRetrying && Clock.now < deadline {
-                try await Task.sleep(for: ManagerLimits.proposeRetry)
+                try await Clock.sleep(for: ManagerLimits.proposeRetry)
             }
         }
     }

@@ -208,7 +208,7 @@ public final class Manager: Sendable {
                 // This task is cancelled if leadership is lost.
                 if Task.isCancelled || failure != nil { return }
                 log.debug("not leading yet: \(error)")
-                try? await Task.sleep(for: ManagerLimits.proposeRetry)
+                try? await Clock.sleep(for: ManagerLimits.proposeRetry)
             }
         }
         log.info("leading the cluster in term \(replica.view.status.term)")
@@ -243,7 +243,7 @@ public final class Manager: Sendable {
         // A separate task, since the caller may be cancelled. It polls because this is too rare to justify a signal.
         let hasEnded = await Task { [raft] in
             while !raft.hasEnded, Clock.now < deadline {
-                try? await Task.sleep(for: ManagerLimits.shutdownPollInterval)
+                try? await Clock.sleep(for: ManagerLimits.shutdownPollInterval)
             }
             return raft.hasEnded
         }.value
@@ -406,7 +406,7 @@ extension Manager {
             let isLinked = leaderID.map { id in transport.linked.withLock { $0.contains(id) } } ?? false
             if let address, isLinked { return .elsewhere(address) }
             if Clock.now >= deadline { return address.map(Lead.elsewhere) ?? .unknown }
-            try await Task.sleep(for: ManagerLimits.electionPollInterval)
+            try await Clock.sleep(for: ManagerLimits.electionPollInterval)
         }
     }
 }

@@ -38,7 +38,7 @@ extension Daemon {
                     "the managers have a leader, so there is nothing to recover: remove lost managers with `swarmctl node demote` and "
                         + "`swarmctl node rm`")
             }
-            try await Task.sleep(for: Daemon.leaderPollInterval)
+            try await Clock.sleep(for: Daemon.leaderPollInterval)
         } while Clock.now < deadline
         let survivor = try survivor(request)
         return plan(survivor, try await manager.wholeState())

@@ -148,7 +148,7 @@ public actor Daemon {
                 }
                 group.addTask { [nodeEnd] in
                     for await failure in nodeEnd.stream {
-                        try await Task.sleep(for: Daemon.exitDelay)
+                        try await Clock.sleep(for: Daemon.exitDelay)
                         throw failure
                     }
                 }
@@ -304,7 +304,7 @@ public actor Daemon {
     ) async throws -> Value {
         // The daemon starts address changes by itself, so a request waits for one instead of being rejected. If the
         // address change fails, the daemon exits.
-        while isChanging, isMoving { try await Task.sleep(for: Daemon.movePollInterval) }
+        while isChanging, isMoving { try await Clock.sleep(for: Daemon.movePollInterval) }
         guard !isChanging else {
             throw Failure(
                 .unavailable, "this node is already joining, leaving or changing its swarm: try again in a moment")

@@ -99,6 +99,9 @@ struct Swarmd: AsyncParsableCommand {
     /// the time of a write.
     private static let mappedBytes: Int32 = 4 << 20
     private static let trimBytes: Int32 = 8 << 20
+    /// How often free pages go back to the kernel. Otherwise each heap keeps the size of its largest burst, and the sum
+    /// creeps up for as long as the daemon runs.
+    private static let trimInterval = Duration.seconds(20)
 
     /// Free blocks per size in each thread's lock-free malloc cache. A batch of writes exhausts the default of seven at
     /// once, and a manager then spends a tenth of its time in the arenas. Over time the cache of every busy thread fills
@@ -121,6 +124,7 @@ struct Swarmd: AsyncParsableCommand {
         }
         signal(SIGPIPE, SIG_IGN)
         CurrentProcess.tuneHeaps(Swarmd.heaps, trimBytes: Swarmd.trimBytes, mappedBytes: Swarmd.mappedBytes)
+        Task { while (try? await PollTimer.wait(Swarmd.trimInterval)) != nil { CurrentProcess.trimHeaps() } }
         LoggingSystem.bootstrap { LineLogHandler(label: $0) }
         var log = Logger(label: "swarmd")
         guard let level = Logger.Level(rawValue: logLevel) else {

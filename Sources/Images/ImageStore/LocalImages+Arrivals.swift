@@ -42,7 +42,7 @@ extension LocalImages {
     func settleSoon() {
         guard settleTimer == nil else { return }
         settleTimer = Task {
-            try? await Task.sleep(for: ImageStoreLimits.settleDelay)
+            try? await Clock.sleep(for: ImageStoreLimits.settleDelay)
             settleTimer = nil
             // On failure the records stay, and the sync is retried with the next image and at shutdown.
             if !Task.isCancelled { try? await settle() }

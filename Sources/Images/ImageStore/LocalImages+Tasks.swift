@@ -1,3 +1,4 @@
+import LinuxSystem
 public import Primitives
 
 /// The pauses of a task whose registry limits requests.
@@ -31,7 +32,7 @@ extension LocalImages {
                     let pause = pauses.next(asked: limit.retryAfter, waited: ContinuousClock.now - begun)
                 else { throw Self.failure("pull", reference, error) }
                 onPause(true)
-                try await Task.sleep(for: pause)
+                try await Clock.sleep(for: pause)
                 onPause(false)
             }
         }

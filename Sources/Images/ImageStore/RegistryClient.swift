@@ -162,7 +162,7 @@ final class RegistryClient: Sendable {
                     let pause = retry.delay(after: attempt, asked: error.retryAfter),
                     deadline.map({ ContinuousClock.now + pause < $0 }) ?? true
                 else { throw error }
-                try await Task.sleep(for: pause)
+                try await Clock.sleep(for: pause)
                 attempt += 1
             }
         }

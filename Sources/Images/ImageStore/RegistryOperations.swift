@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import FoundationEssentials
+import LinuxSystem
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -46,11 +47,10 @@ extension RegistryClient {
     static func answer<Value: Sendable>(
         of target: Target, within patience: Duration, _ requests: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {
-        let deadline = ContinuousClock.now + patience
-        return try await withThrowingTaskGroup(of: Value.self) { group in
+        try await withThrowingTaskGroup(of: Value.self) { group in
             group.addTask { try await requests() }
             group.addTask {
-                try await Task.sleep(until: deadline, clock: .continuous)
+                try await Clock.sleep(for: patience)
                 throw Failure(
                     .unavailable, "\(target.mirror?.url ?? target.registry) has not answered within \(patience)")
             }

@@ -77,7 +77,7 @@ package final class ProxyControl: Sendable {
     package func catchUp() async {
         let (wished, deadline) = (changes.withLock { $0.wished }, Clock.now + .seconds(ProxyLimits.startSeconds))
         while changes.withLock({ $0.followed < wished }), Clock.now < deadline, !Task.isCancelled {
-            try? await Task.sleep(for: .milliseconds(ProxyLimits.startPollMilliseconds))
+            try? await Clock.sleep(for: .milliseconds(ProxyLimits.startPollMilliseconds))
         }
     }
 
@@ -112,7 +112,7 @@ package final class ProxyControl: Sendable {
     private func sweep() async {
         var goesOn = true
         while goesOn {
-            try? await Task.sleep(for: .milliseconds(ProxyLimits.sweepMilliseconds))
+            try? await Clock.sleep(for: .milliseconds(ProxyLimits.sweepMilliseconds))
             goesOn = await read { [self] _ in sweepOnce() } ?? true
         }
     }
@@ -187,7 +187,7 @@ package final class ProxyControl: Sendable {
             {
                 await send(traffic)
             }
-            try? await Task.sleep(for: .milliseconds(ProxyLimits.wakePollMilliseconds))
+            try? await Clock.sleep(for: .milliseconds(ProxyLimits.wakePollMilliseconds))
         }
     }
 

@@ -15,7 +15,7 @@ extension NodeNetwork {
         defer { isCallingNodes = false }
         guard let calls = try? await threads.call(suspects) else { return }
         for _ in 0..<NetworkLimits.silenceSeconds where !calls.unanswered.isEmpty {
-            try? await Task.sleep(for: .seconds(1))
+            try? await Clock.sleep(for: .seconds(1))
         }
         // In the meantime the managers may have heard from the node, or this node may have left the cluster.
         let silent = calls.unanswered.intersection(lostNodes.keys)

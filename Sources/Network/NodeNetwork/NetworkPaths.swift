@@ -75,7 +75,7 @@ extension NodeNetwork {
             let isOpen = paths.contains { $0.state == .untested && part.unreachableSince[$0.node] == nil }
             guard isOpen, readings != nil, Clock.now < deadline else { return paths }
             process.testIdlePaths()
-            try await Task.sleep(for: NetworkLimits.pathTestInterval)
+            try await Clock.sleep(for: NetworkLimits.pathTestInterval)
             // If the process has just failed, the paths are untested, and the next check gives the reason.
             readings = try? await process.counters().paths
         }

@@ -56,7 +56,7 @@ extension NodeNetwork {
                     "\(local.title): the managers have not described its network \(missing) within "
                         + "\(NetworkLimits.viewSeconds) s; is a manager reachable?")
             }
-            try await Task.sleep(for: .milliseconds(NetworkLimits.viewPollMilliseconds))
+            try await Clock.sleep(for: .milliseconds(NetworkLimits.viewPollMilliseconds))
         }
     }
 
@@ -283,7 +283,7 @@ extension NodeNetwork {
                     .unavailable,
                     "\(task.name): the networks of containers from before are not taken over yet; try again")
             }
-            try await Task.sleep(for: .milliseconds(NetworkLimits.viewPollMilliseconds))
+            try await Clock.sleep(for: .milliseconds(NetworkLimits.viewPollMilliseconds))
         }
     }
 

@@ -1,5 +1,6 @@
 public import ClusterModel
 import DoorProxy
+import LinuxSystem
 import Primitives
 public import Telemetry
 
@@ -56,7 +57,7 @@ extension NodeNetwork {
             end.finish()
         }
         let timer = Task {
-            try await Task.sleep(for: .seconds(ProxyLimits.followSeconds))
+            try await Clock.sleep(for: .seconds(ProxyLimits.followSeconds))
             end.finish()
         }
         for await _ in ends {}

@@ -39,7 +39,7 @@ extension NodeNetwork {
         if let pending = viewRefresh, pending.time <= time { return }
         viewRefresh?.task.cancel()
         let task = Task { [weak self] in
-            guard (try? await Task.sleep(for: max(time - Clock.now, .zero))) != nil else { return }
+            guard (try? await Clock.sleep(for: max(time - Clock.now, .zero))) != nil else { return }
             await self?.refreshViewNow()
         }
         viewRefresh = (time, task)

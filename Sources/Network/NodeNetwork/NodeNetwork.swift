@@ -329,7 +329,7 @@ public actor NodeNetwork {
 
     private func settledFindings() async throws -> NetworkFindings {
         if let findings = try? await compare(), findings.differences.isEmpty { return findings }
-        try await Task.sleep(for: .milliseconds(NetworkLimits.settleMilliseconds))
+        try await Clock.sleep(for: .milliseconds(NetworkLimits.settleMilliseconds))
         return try await compare()
     }
 

@@ -24,7 +24,7 @@ extension NodeNetwork {
         }
         let end = Clock.now + NetworkLimits.roundTripTimeout
         while !calls.takeRefusal() {
-            guard Clock.now < end, (try? await Task.sleep(for: NetworkLimits.roundTripPoll)) != nil else {
+            guard Clock.now < end, (try? await Clock.sleep(for: NetworkLimits.roundTripPoll)) != nil else {
                 return false
             }
         }

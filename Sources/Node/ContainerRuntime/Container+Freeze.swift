@@ -1,3 +1,4 @@
+import LinuxSystem
 import Synchronization
 
 /// The short freezes in which swarmd reads a container's volumes. Unlike a user's pause, they delay requests and fail
@@ -29,7 +30,7 @@ extension Container {
             }
             // A paused container is never frozen.
             guard waits else { return false }
-            try await Task.sleep(for: Self.thawPollInterval)
+            try await Clock.sleep(for: Self.thawPollInterval)
         }
     }
 }

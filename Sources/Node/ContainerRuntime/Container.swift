@@ -112,7 +112,7 @@ public final class Container: Sendable {
         try await withThrowingTaskGroup(of: ExitRecord?.self) { group in
             group.addTask { try await self.wait() }
             group.addTask {
-                try await Task.sleep(for: duration)
+                try await Clock.sleep(for: duration)
                 return nil
             }
             defer { group.cancelAll() }

@@ -159,7 +159,7 @@ public struct ContainerLog: Sendable {
             hasEnded = isOver || isRecorded || (wasThere && !isThere)
             wasThere = wasThere || isThere
             change = expected
-            if !hasEnded, expected == nil { try await Task.sleep(for: RuntimeLimits.logPollInterval) }
+            if !hasEnded, expected == nil { try await Clock.sleep(for: RuntimeLimits.logPollInterval) }
         }
 
         private mutating func waitForMore(_ change: FolderChanges.Expectation) async {
@@ -168,7 +168,7 @@ public struct ContainerLog: Sendable {
             self.change = nil
             // Rate-limit reads of a busy log to the polling interval.
             let early = lastWait + RuntimeLimits.logPollInterval - Clock.now
-            if early > .zero { try? await Task.sleep(for: early) }
+            if early > .zero { try? await Clock.sleep(for: early) }
             lastWait = Clock.now
         }
 

@@ -41,9 +41,9 @@ actor CacheMounts {
         let base = ContentDigest(hashing: mark + Array(mount.id.utf8)).hex
         var name = base
         switch mount.sharing {
-        case .shared: while locked.contains(name) { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
+        case .shared: while locked.contains(name) { try await Clock.sleep(for: ImageBuildLimits.lockPollInterval) }
         case .locked:
-            while users[name] != nil { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
+            while users[name] != nil { try await Clock.sleep(for: ImageBuildLimits.lockPollInterval) }
             locked.insert(name)
         case .private:
             let free = (0..<ImageBuildLimits.privateCaches).lazy.map { $0 == 0 ? base : "\(base)-\($0)" }.first {

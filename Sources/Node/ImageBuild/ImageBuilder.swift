@@ -163,7 +163,7 @@ actor CommandSemaphore {
     init(_ count: Int) { free = count }
 
     func begin() async throws {
-        while free == 0 { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }
+        while free == 0 { try await Clock.sleep(for: ImageBuildLimits.lockPollInterval) }
         free -= 1
     }
 

@@ -100,7 +100,7 @@ private struct StreamConnection: CollectorConnection {
         let channel = channel
         // Time out, or a hung or silently vanished collector would block forever.
         let watch = Task {
-            try await Task.sleep(for: ForwardingLimits.sendTimeout)
+            try await Clock.sleep(for: ForwardingLimits.sendTimeout)
             try await channel.close()
         }
         defer { watch.cancel() }
@@ -142,7 +142,7 @@ private final class LocalDatagrams: CollectorConnection {
             {
                 let error = Errno.current
                 guard error == .tryAgain || error.rawValue == ENOBUFS, Clock.now < deadline else { throw error }
-                try await Task.sleep(for: ForwardingLimits.queueRetryInterval)
+                try await Clock.sleep(for: ForwardingLimits.queueRetryInterval)
             }
         }
     }

@@ -83,7 +83,7 @@ struct LogForwarder: Sendable {
                 connection = nil
                 if !isSaid { log.warning("lines of container \(source.containerName) wait for \(name): \(error)") }
                 isSaid = true
-                try? await Task.sleep(for: pause)
+                try? await Clock.sleep(for: pause)
                 pause = min(pause * 2, ForwardingLimits.greatestPause)
             }
         }

@@ -67,7 +67,7 @@ public final class LogForwarders: Sendable {
             let left = max(begin, idleSince) + farewell - Clock.now
             if left <= .zero { break }
             do {
-                try await Task.sleep(for: left)
+                try await Clock.sleep(for: left)
             } catch {
                 return
             }

@@ -323,7 +323,7 @@ public struct Restic: Sendable {
             } else if attempt == 1 {
                 if try await !hasDoubtfulLock() { try await removeStaleLocks(with: process(["unlock"])) }
             } else {
-                try await Task.sleep(for: timeouts.lockRetry)
+                try await Clock.sleep(for: timeouts.lockRetry)
             }
             attempt += 1
         }

@@ -21,7 +21,7 @@ public struct Alarm: Sendable {
 
     private static func wait(until next: Instant, _ ring: @Sendable () async -> Void) async {
         // The sleep ends early only on cancellation.
-        guard (try? await Task.sleep(for: next - Clock.now)) != nil else { return }
+        guard (try? await Clock.sleep(for: next - Clock.now)) != nil else { return }
         await ring()
     }
 

@@ -4,6 +4,7 @@ import ClusterWire
 import ContainerRuntime
 import DockerSchema
 public import GRPCCore
+import LinuxSystem
 import Primitives
 
 /// Serves the logs of this node's tasks to managers: existing lines merged by time, then new lines as they arrive.
@@ -42,7 +43,7 @@ struct LogService: RegistrableRPCService {
             }
             group.addTask {
                 while true {
-                    try await Task.sleep(for: WorkerLimits.logTickInterval)
+                    try await Clock.sleep(for: WorkerLimits.logTickInterval)
                     try await response.write(LogFrames())
                 }
             }

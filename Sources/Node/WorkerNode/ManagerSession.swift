@@ -96,7 +96,7 @@ public struct ManagerSession: Sendable {
             }
             if let outage = contact.onSessionEnd(managers: managers, now: Clock.now) { log.warning("\(outage)") }
             if search.onEnded(at: address, ending) {
-                try? await Task.sleep(for: rest)
+                try? await Clock.sleep(for: rest)
             }
         }
         await worker.endSession()

@@ -268,7 +268,7 @@ public actor Worker {
         let start = Clock.now
         while case let left = start + heartbeatPeriod * jitter - Clock.now, left > .zero {
             try Task.checkCancellation()
-            let timer = Task<Void, Never> { _ = try? await Task.sleep(for: left) }
+            let timer = Task<Void, Never> { _ = try? await Clock.sleep(for: left) }
             heartbeatTimer = timer
             await withTaskCancellationHandler(operation: { await timer.value }, onCancel: { timer.cancel() })
         }
@@ -364,7 +364,7 @@ public actor Worker {
         else { return }
         let (mark, deadline) = (networkUpdates.mark, Clock.now + WorkerLimits.dependencyRoutesTimeout)
         while !networkUpdates.hasPassed(mark), Clock.now < deadline {
-            try await Task.sleep(for: WorkerLimits.dependencyRoutesPollInterval)
+            try await Clock.sleep(for: WorkerLimits.dependencyRoutesPollInterval)
         }
     }
 
@@ -470,7 +470,7 @@ public actor Worker {
             }
         case .scanPorts(let id, let delay):
             run { [weak self] in
-                try? await Task.sleep(for: delay)
+                try? await Clock.sleep(for: delay)
                 await self?.scanPorts(of: id)
             }
         case .admit(let id, let isReady):
@@ -538,7 +538,7 @@ public actor Worker {
                     "cannot write the task's record: the node's disk has not answered for "
                         + "\(WorkerLimits.hungDiskSeconds) s; look for its errors with dmesg")
             }
-            try await Task.sleep(for: WorkerLimits.diskPoll)
+            try await Clock.sleep(for: WorkerLimits.diskPoll)
         }
     }
 
@@ -573,7 +573,7 @@ public actor Worker {
 
     /// Reports the activities of all preparations in one batch per interval, until none is left.
     private func reportPreparations() async {
-        while !preparations.isEmpty, (try? await Task.sleep(for: WorkerLimits.preparationReportInterval)) != nil {
+        while !preparations.isEmpty, (try? await Clock.sleep(for: WorkerLimits.preparationReportInterval)) != nil {
             var activities: [(task: TaskID, text: String?)] = []
             for (id, steps) in preparations {
                 let text = await runtime.activity(of: steps.slowStep)
@@ -698,7 +698,7 @@ extension Worker {
                 report(.handoverRequest)
                 requestDue = Clock.now + WorkerLimits.handoverInterval
             }
-        } while (try? await Task.sleep(for: WorkerLimits.handoverAnswerPoll)) != nil
+        } while (try? await Clock.sleep(for: WorkerLimits.handoverAnswerPoll)) != nil
         return awaited.map { "\($0) was stopped before its replacement served: see `swarmctl service ps \($0)`" }
     }
 

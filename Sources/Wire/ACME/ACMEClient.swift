@@ -61,7 +61,7 @@ public final class ACMEClient {
         }
         return try await HTTPClient.using(tls: tls, proxy: proxy) { http in
             let client = try ACMEClient(
-                settings, sleep: { try await Task.sleep(for: $0) },
+                settings, sleep: { try await Clock.sleep(for: $0) },
                 transport: { try await ACMEClient.send($1, to: $0, http) })
             return try await body(client)
         }

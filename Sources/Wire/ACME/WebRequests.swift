@@ -12,7 +12,7 @@ func limited<Value: Sendable>(to limit: Duration, _ body: @escaping @Sendable ()
     try await withThrowingTaskGroup(of: Value?.self) { group in
         group.addTask { try await body() }
         group.addTask {
-            try await Task.sleep(for: limit)
+            try await Clock.sleep(for: limit)
             return nil
         }
         defer { group.cancelAll() }

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
+import LinuxSystem
 internal import NIOCore
 internal import NIOPosix
 internal import NIOSSL
@@ -131,9 +132,9 @@ public struct NodeListener: Sendable {
             // Shut down the transport directly: a server that is not running yet would keep its socket open.
             server.transport.beginGracefulShutdown()
             Task {
-                try? await Task.sleep(for: WireLimits.lastConnections)
+                try? await Clock.sleep(for: WireLimits.lastConnections)
                 serving.cancel()
-                try? await Task.sleep(for: WireLimits.shutdownGracePeriod)
+                try? await Clock.sleep(for: WireLimits.shutdownGracePeriod)
                 connections.close()
             }
         }

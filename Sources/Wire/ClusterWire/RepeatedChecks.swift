@@ -1,3 +1,4 @@
+import LinuxSystem
 internal import Synchronization
 
 /// Repeats the checks of many calls with one timer. A timer for each session would cost an idle leader a tenth of its
@@ -38,7 +39,7 @@ final class RepeatedChecks: Sendable {
 
     private func runTimer() async {
         repeat {
-            try? await Task.sleep(for: period / 2)
+            try? await Clock.sleep(for: period / 2)
         } while runNextGroup()
     }
 

@@ -56,7 +56,7 @@ final class TemporaryImages: Sendable {
         }
         guard isLast else { return }
         Task {
-            try? await Task.sleep(for: wait)
+            try? await Clock.sleep(for: wait)
             await removeOld()
         }
     }

@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import ClusterState
+import LinuxSystem
 import Primitives
 import Synchronization
 
@@ -51,7 +52,7 @@ final class AuditWriter: Sendable {
         repeat {
             let isStored = await flush()
             let isTrimmed = await trim()
-            try? await Task.sleep(for: isStored && isTrimmed ? AuditLimits.batchInterval : AuditLimits.retryInterval)
+            try? await Clock.sleep(for: isStored && isTrimmed ? AuditLimits.batchInterval : AuditLimits.retryInterval)
         } while state.withLock({ state in
             state.isRunning = !state.queue.isEmpty || state.isTrimDue
             return state.isRunning

@@ -3,6 +3,7 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import Orchestration
 import Primitives
 import Problems
@@ -27,7 +28,7 @@ extension BackupRequests {
             if isKnown || ContinuousClock.now > deadline {
                 return BackupRequests(api: api, port: port, tables: present, query: query)
             }
-            try await Task.sleep(for: BackupRequestLimits.reportInterval)
+            try await Clock.sleep(for: BackupRequestLimits.reportInterval)
         }
     }
 

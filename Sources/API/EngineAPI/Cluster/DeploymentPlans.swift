@@ -5,6 +5,7 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Orchestration
 import Primitives
@@ -80,7 +81,7 @@ extension EngineAPI {
             {
                 break
             }
-            try await Task.sleep(for: Self.eventInterval)
+            try await Clock.sleep(for: Self.eventInterval)
         }
         let tables = try await managerTables()
         return brief(try tables.deployment(own.id.description, ofStack: own.stack), in: tables, eventsAfter: count)

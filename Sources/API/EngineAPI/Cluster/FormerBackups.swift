@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import LinuxSystem
 import Orchestration
 import Primitives
 import Recovering
@@ -81,7 +82,7 @@ struct FormerBackups {
             group.addTask { try await port.backups(in: repository) }
             group.addTask {
                 let limit = BackupRequestLimits.searchTimeout
-                try await Task.sleep(for: limit)
+                try await Clock.sleep(for: limit)
                 throw Failure(.deadlineExceeded, "\(repository.name) has not answered within \(limit.inWords)")
             }
             defer { group.cancelAll() }

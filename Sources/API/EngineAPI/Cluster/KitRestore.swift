@@ -3,6 +3,7 @@ import ClusterState
 public import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Orchestration
 import Primitives
@@ -42,7 +43,7 @@ extension EngineAPI {
                 }
                 group.addTask {
                     repeat {
-                        try await Task.sleep(for: KitRestoreLimits.heartbeatInterval); source.yield(.init())
+                        try await Clock.sleep(for: KitRestoreLimits.heartbeatInterval); source.yield(.init())
                     } while true
                 }
                 defer { group.cancelAll() }

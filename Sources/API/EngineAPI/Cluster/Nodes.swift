@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import HummingbirdCore
+import LinuxSystem
 import Orchestration
 import Primitives
 import Problems
@@ -66,7 +67,7 @@ extension ClusterModel.Node: UpdatableKind {
         let deadline = ContinuousClock.now + EngineLimits.promotionTimeout
         while ContinuousClock.now < deadline {
             if waiting(in: try await api.managerTables()) == nil { return }
-            try await Task.sleep(for: EngineLimits.demotionPollInterval)
+            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
         }
         let undone = try await api.write { tables in
             guard var node = waiting(in: tables) else { return [] }
@@ -129,7 +130,7 @@ extension ClusterModel.Node: UpdatableKind {
         while clock.now < deadline {
             let node = try Lookup.node(name, in: try await api.managerTables())
             guard node.spec.role == .worker, node.manager != nil else { return }
-            try await Task.sleep(for: EngineLimits.demotionPollInterval)
+            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
         }
     }
 

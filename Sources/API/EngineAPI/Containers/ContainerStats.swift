@@ -2,6 +2,7 @@ import ClusterModel
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Primitives
 
@@ -42,7 +43,7 @@ extension EngineAPI {
         var former: [UsageReading?] = containers.map { _ in nil }
         if !isOneShot, !ids.isEmpty {
             former = await meter.read(ids)
-            try await Task.sleep(for: EngineLimits.statsPause)
+            try await Clock.sleep(for: EngineLimits.statsPause)
         }
         let readings = await meter.read(ids)
         return containers.indices.compactMap { containers[$0].json(readings[$0], after: former[$0]) }

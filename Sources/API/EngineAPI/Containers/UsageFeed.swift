@@ -1,3 +1,4 @@
+import LinuxSystem
 import NIOCore
 import Primitives
 
@@ -58,7 +59,7 @@ actor UsageFeed {
 
     private func sampleRepeatedly() async {
         while !followed.isEmpty {
-            try? await Task.sleep(for: pause)
+            try? await Clock.sleep(for: pause)
             // Skip containers first sampled less than half an interval ago: rates over so short a time are inaccurate.
             let latest = ContinuousClock.now - pause / 2
             await look(at: followed.filter { $0.value.firstLook <= latest }.keys.sorted())

@@ -19,7 +19,7 @@ public actor CurveRecorder {
     public func run() async throws {
         let step = Docker.Curves.Span.hour.stepSeconds * 1_000_000_000
         while true {
-            try await Task.sleep(for: .nanoseconds(step - Clock.wallTime.nanoseconds % step))
+            try await Clock.sleep(for: .nanoseconds(step - Clock.wallTime.nanoseconds % step))
             await sample(at: Clock.wallTime, Clock.now)
         }
     }

@@ -2,6 +2,7 @@ import Access
 import ClusterModel
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Problems
 import Telemetry
@@ -123,7 +124,7 @@ actor Scrapes {
         measured = Set(ids)
         rest?.cancel()
         rest = Task {
-            try? await Task.sleep(for: EngineLimits.meterIdleTimeout)
+            try? await Clock.sleep(for: EngineLimits.meterIdleTimeout)
             if !Task.isCancelled { (self.meter, measured) = (nil, []) }
         }
         return await meter.read(ids)

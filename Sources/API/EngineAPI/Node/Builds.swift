@@ -2,6 +2,7 @@ import DockerSchema
 import Dockerfile
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Primitives
 
@@ -128,7 +129,7 @@ enum BuildRoute: SubjectRoute {
     /// chunk as JSON, so only one that has closed its side gets ``BuildLines/probe``.
     private static func probe(_ client: any Channel, send: @Sendable () async -> Void) async throws {
         while true {
-            try await Task.sleep(for: EngineLimits.buildProbeInterval)
+            try await Clock.sleep(for: EngineLimits.buildProbeInterval)
             if await client.hasInputEnded() { await send() }
         }
     }

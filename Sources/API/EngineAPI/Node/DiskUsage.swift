@@ -1,5 +1,6 @@
 import DockerSchema
 import HummingbirdCore
+import LinuxSystem
 import Primitives
 
 extension EngineAPI {
@@ -49,7 +50,7 @@ extension EngineAPI {
     static func askingBriefly(_ ask: @escaping @Sendable () async throws -> Set<String>) async throws -> Set<String> {
         let question = Task { try await ask() }
         let timer = Task {
-            try await Task.sleep(for: needsTimeout)
+            try await Clock.sleep(for: needsTimeout)
             question.cancel()
         }
         defer { timer.cancel() }

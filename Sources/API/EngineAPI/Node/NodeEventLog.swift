@@ -1,4 +1,5 @@
 import DockerSchema
+import LinuxSystem
 import Primitives
 import Synchronization
 
@@ -101,7 +102,7 @@ final class NodeEventLog: Sendable {
         }
         let timer = duration.map { duration in
             Task { [weak self] in
-                try await Task.sleep(for: duration)
+                try await Clock.sleep(for: duration)
                 self?.finish(listener: number, since: since ?? .zero)
             }
         }

@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import NIOCore
 import Primitives
 import Problems
@@ -145,7 +146,7 @@ extension EngineAPI {
         try await withThrowingTaskGroup(of: ClusterTables.self) { group in
             group.addTask { [cluster] in try await cluster.tables() }
             group.addTask {
-                try await Task.sleep(for: EngineLimits.infoWait)
+                try await Clock.sleep(for: EngineLimits.infoWait)
                 throw Failure(
                     .unavailable,
                     "the managers do not answer yet: they are electing a leader, or this node does not reach a majority "

@@ -85,7 +85,7 @@ actor RegistryUploads {
         while let upload = table.uploads[id] {
             let rest = upload.lastUse + EngineLimits.registryUploadIdleTimeout - Clock.now
             guard rest > .zero else { break }
-            try await Task.sleep(for: rest)
+            try await Clock.sleep(for: rest)
         }
         end(id)
         throw RegistryErrorResponse(.blobUploadInvalid, "upload \(id) timed out or was cancelled: push again")
@@ -96,7 +96,7 @@ actor RegistryUploads {
         expiry = Task { [weak self] in
             var next: Instant? = Clock.now + EngineLimits.registryUploadIdleTimeout
             while let time = next {
-                try? await Task.sleep(for: max(time - Clock.now, .seconds(1)))
+                try? await Clock.sleep(for: max(time - Clock.now, .seconds(1)))
                 next = await self?.expire()
             }
         }

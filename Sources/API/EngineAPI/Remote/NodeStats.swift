@@ -2,6 +2,7 @@ import Access
 import ClusterModel
 import DockerSchema
 import HummingbirdCore
+import LinuxSystem
 import Primitives
 
 extension EngineAPI {
@@ -24,7 +25,7 @@ extension EngineAPI {
         var texts = try await Self.usage(of: subjects, containers, isOneShot: isOneShot)
         if let machine {
             // Without containers, `usage` has not waited for the sampling interval.
-            if subjects.isEmpty, !isOneShot { try await Task.sleep(for: EngineLimits.statsPause) }
+            if subjects.isEmpty, !isOneShot { try await Clock.sleep(for: EngineLimits.statsPause) }
             let reading = await machine.machine()
             let text = UsageText(id: "", name: "", disk: reading.disk)
                 .json(.running(reading.usage), after: former.map { .running($0) })

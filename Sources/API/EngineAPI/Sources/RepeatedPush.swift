@@ -21,7 +21,7 @@ extension EngineAPI {
                 let run = source.deployed, let user = pusher(of: record, in: tables)
             else { return }
             guard let objects = try EngineAPI.pushedObjects(of: run.commit, stack: name) else {
-                try await Task.sleep(for: FollowLimits.repeatCheckInterval)
+                try await Clock.sleep(for: FollowLimits.repeatCheckInterval)
                 continue
             }
             var push = PushUpdate(
@@ -32,7 +32,7 @@ extension EngineAPI {
             var job = CommitJob(Stack: name, URL: "", Branch: source.branch, Commit: run.commit)
             (job.ID, job.ReturnTo, job.Baseline) = (push.ID, answer.ReturnTo, answer.Baseline)
             let renewal = Task { [push] in
-                while (try? await Task.sleep(for: PushUpdate.leaseDuration / 3)) != nil {
+                while (try? await Clock.sleep(for: PushUpdate.leaseDuration / 3)) != nil {
                     // A push that takes the lease supersedes this deployment, whose report is then refused.
                     _ = try? await notePush(name, push)
                 }
@@ -65,7 +65,7 @@ extension EngineAPI {
         for _ in 0..<FollowLimits.repeatChecks {
             guard let source = try await managerTables().stack(named: name)?.source else { return false }
             if !source.awaitsPoll || source.attempt?.leaseEnd.map({ cluster.now() < $0 }) == true { return true }
-            try await Task.sleep(for: FollowLimits.repeatCheckInterval)
+            try await Clock.sleep(for: FollowLimits.repeatCheckInterval)
         }
         return false
     }

@@ -68,7 +68,7 @@ final class Webhooks: Sendable {
             // After `Connection: close`, the server reads no further, and the sender of a large body would time out.
             for try await _ in request.body {}
             if let pause = turn(of: Hook(stack: path[1], deploys: deploys)) {
-                try await Task.sleep(for: pause)
+                try await Clock.sleep(for: pause)
                 try await api.changeFollowed(path[1]) { $0.requestPoll(deploys: deploys, now: $1) }
             }
             return Webhooks.text(.accepted, "the repository will be polled")

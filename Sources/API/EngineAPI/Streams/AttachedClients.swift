@@ -1,3 +1,4 @@
+import LinuxSystem
 import Synchronization
 
 /// The clients that are attached to containers' output.
@@ -43,7 +44,7 @@ final class AttachedClients: Sendable {
             for unread in clients { group.addTask { await AttachedClients.awaitReader(unread) } }
         }
         // Give the clients time to display what they read last.
-        try? await Task.sleep(for: EngineLimits.lastOutputWait)
+        try? await Clock.sleep(for: EngineLimits.lastOutputWait)
     }
 
     private static func awaitReader(_ unread: Unread) async {
@@ -53,7 +54,7 @@ final class AttachedClients: Sendable {
             guard let count = await unread(), idleLooks < EngineLimits.idleOutputPolls else { return }
             idleLooks = count == last ? idleLooks + 1 : 0
             last = count
-            try? await Task.sleep(for: EngineLimits.outputPollInterval)
+            try? await Clock.sleep(for: EngineLimits.outputPollInterval)
         }
     }
 }

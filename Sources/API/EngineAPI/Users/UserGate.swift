@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import ClusterState
+import LinuxSystem
 import NIOCore
 import Primitives
 import Synchronization
@@ -58,7 +59,7 @@ final class UserGate: Sendable {
 
     private func watch() async {
         repeat {
-            try? await Task.sleep(for: UserLimits.revocationInterval)
+            try? await Clock.sleep(for: UserLimits.revocationInterval)
             revoke()
         } while state.withLock({ state in
             state.isWatching = !state.connections.isEmpty

@@ -111,7 +111,7 @@ package final class HistoryRecorder: Sendable {
             entry.log = try await withThrowingTaskGroup(of: [String].self) { group in
                 group.addTask { [self] in try await lastLines(task) }
                 group.addTask {
-                    try await Task.sleep(for: Self.logTimeout)
+                    try await Clock.sleep(for: Self.logTimeout)
                     throw Failure(.deadlineExceeded, "its node did not answer")
                 }
                 defer { group.cancelAll() }

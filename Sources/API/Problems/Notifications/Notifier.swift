@@ -57,7 +57,7 @@ package final class Notifier: Sendable {
                 case .wake:
                     // The first pause also lets the former leader store what it has just sent.
                     group.addTask { [self] in
-                        try? await Task.sleep(for: await interval())
+                        try? await Clock.sleep(for: await interval())
                         events.continuation.yield(.tick)
                     }
                 case .tick:

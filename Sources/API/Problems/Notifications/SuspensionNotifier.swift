@@ -66,7 +66,7 @@ package struct SuspensionNotifier: Sendable {
                 now: courier.cluster.now())
             calmSurveys = membership.suspension != nil ? 0 : calmSurveys + 1
             await send(&watch, of: cluster)
-            try await Task.sleep(for: cluster.spec.surveyInterval)
+            try await Clock.sleep(for: cluster.spec.surveyInterval)
         }
     }
 

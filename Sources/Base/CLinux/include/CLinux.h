@@ -61,6 +61,8 @@ int clinux_execve(const char *path, char *const argv[], char *const envp[]);
 /// Returns freed memory to the kernel and drops the program's text pages from this process. They stay in the page
 /// cache, and fault back in on demand.
 void clinux_trim_memory(void);
+/// malloc_trim(3): returns the free pages of all heaps to the kernel.
+void clinux_trim_heaps(void);
 
 // MARK: Terminals
 

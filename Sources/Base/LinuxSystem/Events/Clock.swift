@@ -23,6 +23,17 @@ public enum Clock {
         wallOffset.store(offset.wholeNanoseconds, ordering: .relaxed)
     }
 
+    /// The daemon's replacement for `Task.sleep`, which keeps a cancelled task's memory until the time is over.
+    /// Timeouts and alarms are nearly always cancelled, and would pile up for minutes or days.
+    ///
+    /// - Throws: `CancellationError`, as soon as the task is cancelled.
+    public static func sleep(for duration: Duration) async throws {
+        let end = ContinuousClock.now + duration
+        while end - .now > longestTaskSleep { try await PollTimer.wait(longestTaskSleep) }
+        try await Task.sleep(until: end, clock: .continuous)
+    }
+
+    private static let longestTaskSleep = Duration.seconds(10)
     private static let wallOffset = Atomic<Int64>(0)
 
     private static func read(_ clock: Int32) -> timespec {

@@ -17,7 +17,7 @@ public final class FolderChanges: Sendable {
         /// Returns on a change, on timeout, or when the task is cancelled.
         public func wait(upTo limit: Duration) async {
             let timer = Task {
-                try? await Task.sleep(for: limit)
+                try? await Clock.sleep(for: limit)
                 end()
             }
             await withTaskCancellationHandler {

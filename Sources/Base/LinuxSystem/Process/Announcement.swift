@@ -56,7 +56,7 @@ package final class Announcement<Value: Sendable>: Sendable {
         try await withThrowingTaskGroup(of: Value.self) { group in
             group.addTask { try await self.value() }
             group.addTask {
-                try await Task.sleep(for: limit)
+                try await Clock.sleep(for: limit)
                 throw Failure(.unavailable, problem)
             }
             defer { group.cancelAll() }

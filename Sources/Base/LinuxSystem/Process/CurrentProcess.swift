@@ -209,6 +209,9 @@ public enum CurrentProcess {
         return Errno.current
     }
 
+    /// Returns free pages to the kernel. By itself, malloc returns only those at the top of a heap.
+    public static func trimHeaps() { clinux_trim_heaps() }
+
     /// Releases freed memory and the program's resident text pages; for processes that idle for long.
     public static func trimMemory() { clinux_trim_memory() }
 }

@@ -101,7 +101,7 @@ actor CertificateKeeper {
                 alarm?.cancel()
                 alarm = delay.map { [bell] delay in
                     Task {
-                        try await Task.sleep(for: delay)
+                        try await Clock.sleep(for: delay)
                         bell.ring()
                     }
                 }

@@ -135,7 +135,7 @@ actor Leader {
         tickAt = now + delay
         // The task needs no handle: it ends after the delay.
         Task { [mailbox] in
-            try? await Task.sleep(for: delay)
+            try? await Clock.sleep(for: delay)
             mailbox.knock()
         }
     }
@@ -299,7 +299,7 @@ actor Leader {
     private func flush(after delay: Duration) {
         // The task needs no handle: it ends after the delay.
         Task {
-            try? await Task.sleep(for: delay)
+            try? await Clock.sleep(for: delay)
             perform(duties.flush(replica.tables, now: Clock.now))
         }
     }
@@ -319,7 +319,7 @@ actor Leader {
                         log.error("an agent's report cannot be written and is given up: \(error): \(lost)")
                     case .comesAgain(let delay):
                         log.debug("observations not written yet: \(error)")
-                        try? await Task.sleep(for: delay)
+                        try? await Clock.sleep(for: delay)
                     }
                 }
             }

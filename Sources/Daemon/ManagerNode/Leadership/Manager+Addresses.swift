@@ -135,7 +135,7 @@ extension Manager {
                     log.debug("no manager at \(address) yet: \(error)")
                 }
             }
-            try? await Task.sleep(for: ManagerLimits.introductionPeriod)
+            try? await Clock.sleep(for: ManagerLimits.introductionPeriod)
         }
     }
 }

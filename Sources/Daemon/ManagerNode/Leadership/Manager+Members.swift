@@ -90,7 +90,7 @@ extension Manager {
             } catch let failure as Failure where failure.code == .alreadyExists {
                 return
             } catch let failure as Failure where failure.code == .unavailable && Clock.now < deadline {
-                try await Task.sleep(for: ManagerLimits.proposeRetry)
+                try await Clock.sleep(for: ManagerLimits.proposeRetry)
             }
         }
     }

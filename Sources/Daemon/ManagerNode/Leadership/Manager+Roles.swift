@@ -33,7 +33,7 @@ extension Manager {
         defer { replica.endObservation(observer) }
         bell.ring()
         for await _ in bell.rings {
-            do { try await Task.sleep(for: LeaderLimits.tick) } catch { return }
+            do { try await Clock.sleep(for: LeaderLimits.tick) } catch { return }
             let plan = rolePlan
             if plan.next() != nil { bell.ring() }
             if let step = pace.next(of: rolesArePaused ? nil : plan) {
@@ -66,12 +66,12 @@ extension Manager {
     /// not heard from yet.
     func checkRoles(_ transaction: Transaction) async throws {
         let deadline = Clock.now + ManagerLimits.signOfLife
-        try await Task.sleep(for: ManagerLimits.livenessProbeDuration)
+        try await Clock.sleep(for: ManagerLimits.livenessProbeDuration)
         while let refusal = rolePlan(\.answering).refusal(of: transaction) {
             // Only the leader knows which members respond, so the new leader must decide.
             guard isLeader else { throw Failure.noLongerLeading }
             guard Clock.now < deadline else { throw refusal }
-            try await Task.sleep(for: LeaderLimits.tick)
+            try await Clock.sleep(for: LeaderLimits.tick)
         }
     }
 

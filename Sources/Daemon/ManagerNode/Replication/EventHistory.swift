@@ -2,6 +2,7 @@ import ClusterModel
 public import ClusterState
 import Consensus
 import DequeModule
+import LinuxSystem
 public import Primitives
 import Synchronization
 
@@ -143,7 +144,7 @@ public final class EventHistory: Sendable {
         // The timer ends at `until` or with the stream.
         let timer = until.map { until in
             Task {
-                try await Task.sleep(for: .nanoseconds(until.nanoseconds - now.nanoseconds))
+                try await Clock.sleep(for: .nanoseconds(until.nanoseconds - now.nanoseconds))
                 source.finish()
             }
         }

@@ -81,7 +81,7 @@ final class LeaderCall: Sendable {
                 group.addTask { [self] in try await connections.link(to: address, hello, bell, use) }
                 group.addTask { [self] in
                     while true {
-                        try await Task.sleep(for: ManagerLimits.proposeTimeout / 20)
+                        try await Clock.sleep(for: ManagerLimits.proposeTimeout / 20)
                         expire(at: Clock.now)
                     }
                 }

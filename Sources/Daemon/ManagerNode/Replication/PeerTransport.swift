@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterWire
 import Consensus
 import GRPCCore
+import LinuxSystem
 import Logging
 import Primitives
 import Synchronization
@@ -170,7 +171,7 @@ final class PeerTransport: Sendable {
             report(.unreachable(id))
             let wasWelcome = isWelcome.exchange(false, ordering: .relaxed)
             pause = wasWelcome ? ManagerLimits.peerBackoff : min(pause * 2, ManagerLimits.longestPeerBackoff)
-            try? await Task.sleep(for: pause)
+            try? await Clock.sleep(for: pause)
         }
     }
 }

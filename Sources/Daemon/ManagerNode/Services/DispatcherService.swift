@@ -123,7 +123,7 @@ private final class AgentSession: Sendable {
         isBehindNAT.store(hello.isBehindNAT, ordering: .releasing)
         // Thousands of agents may be ahead of this one. Without a sign of life it would give up, and queue again.
         let signs = Task { [toAgent] in
-            while (try? await Task.sleep(for: ManagerLimits.registrationKeepAlive)) != nil {
+            while (try? await Clock.sleep(for: ManagerLimits.registrationKeepAlive)) != nil {
                 toAgent.yield(.heartbeatAnswer)
             }
         }

@@ -74,7 +74,7 @@ struct NotificationSender: NotificationPort {
             return bytes
         }
         let timer = Task {
-            try? await Task.sleep(for: refusalTimeout)
+            try? await Clock.sleep(for: refusalTimeout)
             reader.cancel()
         }
         defer { timer.cancel() }

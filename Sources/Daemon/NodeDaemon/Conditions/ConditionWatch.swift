@@ -66,7 +66,7 @@ final class ConditionWatch: Sendable {
         guard isCutOff else { return try await PollTimer.wait(ConditionLimits.sampleInterval) }
         let end = Clock.now + ConditionLimits.sampleInterval
         repeat {
-            try await Task.sleep(for: ConditionLimits.cutOffInterval)
+            try await Clock.sleep(for: ConditionLimits.cutOffInterval)
         } while await network.overlayHealth.isCutOff && Clock.now < end
     }
 

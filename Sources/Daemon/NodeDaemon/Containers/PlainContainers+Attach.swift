@@ -46,7 +46,7 @@ extension PlainContainers {
 
     private func giveUp(_ task: Task<ContainerHost.Made, any Error>, of id: ContainerID) async {
         do {
-            try await Task.sleep(for: .seconds(ContainerLimits.startSeconds))
+            try await Clock.sleep(for: .seconds(ContainerLimits.startSeconds))
             guard making[id] == task else { return }
             making[id] = nil
             let made = try await task.value

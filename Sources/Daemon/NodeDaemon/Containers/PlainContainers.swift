@@ -479,7 +479,7 @@ extension PlainContainers {
                 throw Failure(
                     .conflict, "files are still being copied into container \(id): try again when that has ended")
             }
-            try await Task.sleep(for: ContainerLimits.copyPollInterval)
+            try await Clock.sleep(for: ContainerLimits.copyPollInterval)
         }
     }
 }

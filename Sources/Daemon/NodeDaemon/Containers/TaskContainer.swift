@@ -200,7 +200,7 @@ struct TaskContainer: Sendable {
             guard Clock.now < deadline else {
                 throw Failure(.conflict, "cannot remove container \(task.name): its task is still ending; try again")
             }
-            try await Task.sleep(for: ContainerLimits.taskEndPollInterval)
+            try await Clock.sleep(for: ContainerLimits.taskEndPollInterval)
         }
         try await tasks.removeContainer(of: task.id)
     }

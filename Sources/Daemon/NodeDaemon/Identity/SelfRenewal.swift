@@ -45,7 +45,7 @@ struct SelfRenewal {
         let deadline = Clock.now + SelfRenewal.patience
         while isDue, Clock.now < deadline {
             if try attempt() { return }
-            try await Task.sleep(for: SelfRenewal.pause)
+            try await Clock.sleep(for: SelfRenewal.pause)
         }
         if isDue { log.error("the certificate is not valid, and this node's state does not say that it is a manager") }
     }

@@ -79,17 +79,32 @@ final class ClusterImages: ImagePeers {
             throw Failure(.unavailable, "this node is in no cluster")
         }
         let request = BlobRequest(digest: blob.description, offset: offset, count: UInt32(count))
+        let contact = NodeContact(node: node, address: holder.address, privateAddress: holder.privateAddress)
+        // gRPC's own timeout would keep memory on both nodes for its whole length, however soon the call ends.
+        return try await withThrowingTaskGroup(of: ByteBuffer.self) { group in
+            group.addTask { try await Self.read(request, from: contact, through: runtime.connections) }
+            group.addTask {
+                try await Clock.sleep(for: ClusterImageLimits.readTime)
+                throw Failure(.deadlineExceeded, "it has not answered within \(ClusterImageLimits.readTime)")
+            }
+            defer { group.cancelAll() }
+            guard let bytes = try await group.next() else { throw CancellationError() }
+            return bytes
+        }
+    }
+
+    private static func read(
+        _ request: BlobRequest, from contact: NodeContact, through connections: NodeConnections
+    ) async throws -> ByteBuffer {
         var options = CallOptions.defaults
         options.waitForReady = false
-        options.timeout = ClusterImageLimits.readTime
         do {
-            let client = try runtime.connections.client(
-                to: NodeContact(node: node, address: holder.address, privateAddress: holder.privateAddress))
+            let client = try connections.client(to: contact)
             return try await client.ask(NodeCalls.readBlob, request, options: options) { pieces in
                 var bytes = ByteBuffer()
                 for try await piece in pieces {
                     bytes.writeBytes(piece.value)
-                    guard bytes.readableBytes <= count else {
+                    guard bytes.readableBytes <= request.count else {
                         throw Failure(.dataLoss, "it sent more than it was asked for")
                     }
                 }
@@ -139,7 +154,7 @@ final class ClusterImages: ImagePeers {
                     "no other manager has room for a copy: " + full.map(\.message).joined(separator: "; "))
             }
             guard Clock.now < deadline else { return false }
-            try await Task.sleep(for: ClusterImageLimits.copyPollInterval)
+            try await Clock.sleep(for: ClusterImageLimits.copyPollInterval)
         }
     }
 }

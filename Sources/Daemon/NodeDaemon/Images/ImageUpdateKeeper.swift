@@ -40,7 +40,7 @@ final class ImageUpdateKeeper: Sendable {
                 // The next step starts from the newer state.
             } catch {
                 if !Task.isCancelled { daemon.log.warning("the check or update of images is delayed: \(error)") }
-                do { try await Task.sleep(for: Self.retryInterval) } catch { return }
+                do { try await Clock.sleep(for: Self.retryInterval) } catch { return }
             }
             // Answers and backups serve only the work that they were made for.
             if !manager.isLeader || !machine.hasWork(manager.tables, now: Clock.wallTime) { machine = ImageUpdater() }
@@ -79,7 +79,7 @@ final class ImageUpdateKeeper: Sendable {
                 try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in }
             }
             group.addTask {
-                try await Task.sleep(for: ImageUpdateLimits.runTime)
+                try await Clock.sleep(for: ImageUpdateLimits.runTime)
                 throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")
             }
             defer { group.cancelAll() }

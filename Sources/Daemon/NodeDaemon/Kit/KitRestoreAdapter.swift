@@ -33,7 +33,7 @@ final class KitRestoreAdapter: KitRestorePort {
             guard Clock.now < deadline else {
                 throw Failure(.conflict, "another `restore --kit` is under way on this node")
             }
-            try await Task.sleep(for: Self.turnInterval)
+            try await Clock.sleep(for: Self.turnInterval)
         }
         defer { isBusy.store(false, ordering: .releasing) }
         let addresses = try NodeAddresses(

@@ -35,7 +35,7 @@ struct StackRestorer {
         guard let restore = tables.cluster?.openRestore else { return }
         let changes: [Change]
         switch restore.step(in: tables, now: Clock.wallTime) {
-        case .wait: return try await Task.sleep(for: Self.pollInterval)
+        case .wait: return try await Clock.sleep(for: Self.pollInterval)
         case .write(let planned): changes = planned
         case .ask(let node, let action, let item):
             var fault: String?
@@ -45,7 +45,7 @@ struct StackRestorer {
                 daemon.log.warning("the \(action) of \(item.data.title) has failed: \(error)")
             }
             let next = restore.after(fault: fault, now: Clock.wallTime)
-            if next == restore { return try await Task.sleep(for: Self.retryInterval) }
+            if next == restore { return try await Clock.sleep(for: Self.retryInterval) }
             changes = try await manager.freshTables().changes(replacing: restore, by: next)
         }
         if !changes.isEmpty { _ = try await manager.propose(Transaction(changes, time: Clock.wallTime)) }

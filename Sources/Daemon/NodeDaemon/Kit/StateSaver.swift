@@ -64,7 +64,7 @@ actor StateSaver {
     /// Saves the present state, and records the outcome in the cluster.
     func save() async throws -> (snapshot: String, manifest: KitManifest) {
         // The other save ends within restic's timeouts.
-        while isSaving { try await Task.sleep(for: Self.turnPollInterval) }
+        while isSaving { try await Clock.sleep(for: Self.turnPollInterval) }
         isSaving = true
         defer { isSaving = false }
         guard let runtime = daemon.runtime, let manager = runtime.manager else {

@@ -49,7 +49,7 @@ final class AccessLogReader: Sendable {
             let piece = try await OwnThread.run("access-reader") { [self] in read() }
             if !piece.isEmpty { return piece }
             guard follow else { return nil }
-            try await Task.sleep(for: AccessLogReader.pollInterval)
+            try await Clock.sleep(for: AccessLogReader.pollInterval)
         }
     }
 

@@ -112,7 +112,7 @@ struct TaskLogReader: Sendable {
     }
 
     private func pause() async -> Event {
-        try? await Task.sleep(for: TaskLogLimits.look)
+        try? await Clock.sleep(for: TaskLogLimits.look)
         return .look
     }
 

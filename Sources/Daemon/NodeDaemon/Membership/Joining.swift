@@ -86,7 +86,7 @@ struct Joining {
                     if leader.isEmpty {
                         problems.append("\(address) knows no leader")
                         candidates.append(address)
-                        try await Task.sleep(for: .milliseconds(500))
+                        try await Clock.sleep(for: .milliseconds(500))
                     } else {
                         candidates.insert(leader, at: 0)
                     }

@@ -1,6 +1,7 @@
 import ClusterMessages
 import ClusterWire
 import GRPCCore
+import LinuxSystem
 import Primitives
 
 /// Sends a leave request to the managers in turn, until the leader has accepted it.
@@ -55,7 +56,7 @@ struct LeaveCall {
                 if error.code == .unauthenticated { return .gone(isTakenBack: true) }
                 problem = "\(address): \(error.message)"
             }
-            try await Task.sleep(for: LeaveCall.pause)
+            try await Clock.sleep(for: LeaveCall.pause)
         }
         return .unknown(problem: problem)
     }

@@ -76,7 +76,7 @@ struct Leaving {
     private func awaitDemotion() async throws {
         let deadline = Clock.now + Leaving.demotionTimeout
         while Clock.now < deadline, await !runtime.keeper.isWorker {
-            try await Task.sleep(for: Leaving.demotionPollInterval)
+            try await Clock.sleep(for: Leaving.demotionPollInterval)
         }
     }
 

@@ -352,7 +352,7 @@ actor MembershipKeeper {
             guard Clock.now < deadline else {
                 throw Failure(.unavailable, "the manager of this node is still ending: try again in a moment")
             }
-            try await Task.sleep(for: MembershipKeeper.setAsidePollInterval)
+            try await Clock.sleep(for: MembershipKeeper.setAsidePollInterval)
         }
     }
 }

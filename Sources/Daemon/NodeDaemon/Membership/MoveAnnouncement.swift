@@ -54,7 +54,7 @@ struct MoveAnnouncement: RegistrableRPCService {
         var told: Set<NodeID> = []
         var ledSince: Instant?
         var interval = Self.firstRetryInterval
-        while (try? await Task.sleep(for: interval)) != nil {
+        while (try? await Clock.sleep(for: interval)) != nil {
             guard let manager = slot.manager, manager.leaderAddress != nil, let tables = manager.replayedTables else {
                 if record.value.raftID == 0 { return finish() }
                 ledSince = nil

@@ -121,7 +121,7 @@ actor ClusterAttachments {
             } catch let failure as Failure
                 where [.unavailable, .unknown, .deadlineExceeded].contains(failure.code) && Clock.now < deadline
             {
-                try await Task.sleep(for: .milliseconds(LocalNetworkLimits.clusterPollMilliseconds))
+                try await Clock.sleep(for: .milliseconds(LocalNetworkLimits.clusterPollMilliseconds))
             }
         }
     }
@@ -180,7 +180,7 @@ actor ClusterAttachments {
                 log.debug("places in the cluster's networks: \(error)")
             }
             if !isUntold, places.isEmpty { break }
-            try? await Task.sleep(for: .seconds(LocalNetworkLimits.upkeepSeconds))
+            try? await Clock.sleep(for: .seconds(LocalNetworkLimits.upkeepSeconds))
         }
         // If this task was cancelled, `upkeep` may already hold its successor.
         if !Task.isCancelled { upkeep = nil }

@@ -99,7 +99,7 @@ actor SourceKeeper {
         alarm?.cancel()
         alarm = pause.map { pause in
             Task {
-                try await Task.sleep(for: pause)
+                try await Clock.sleep(for: pause)
                 ring()
             }
         }

@@ -121,7 +121,7 @@ extension LocalImages {
         let before = try? DiskRoom(at: folder)
         do { return try await storing(body) } catch let error where FileError.isDiskFull(error) {
             let deadline = Clock.now + Self.deletionTimeout
-            while isGarbagePending, Clock.now < deadline { try await Task.sleep(for: Self.deletionPollInterval) }
+            while isGarbagePending, Clock.now < deadline { try await Clock.sleep(for: Self.deletionPollInterval) }
             // Waits for a deletion that has begun.
             try? await collectGarbage()
             guard let before, let after = try? DiskRoom(at: folder), after.usableBytes > before.usableBytes else {

@@ -368,7 +368,7 @@ func delayingCancellation<Value: Sendable>(
     } onCancel: {
         _ = Task {
             defer { work.cancel() }
-            try await Task.sleep(for: delay)
+            try await Clock.sleep(for: delay)
         }
     }
 }

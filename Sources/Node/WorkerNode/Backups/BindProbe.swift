@@ -37,7 +37,7 @@ final class BindProbe: Sendable {
         let own = try question.sources.map { try reading(of: $0, mounts: mounts) }
         let deadline = Clock.now + Self.timeout
         while Clock.now < deadline, !own.allSatisfy({ $0.isDone.load(ordering: .acquiring) }) {
-            try await Task.sleep(for: Self.pollInterval)
+            try await Clock.sleep(for: Self.pollInterval)
         }
         readings.withLock { all in all = all.filter { !$0.value.isDone.load(ordering: .acquiring) } }
         answer.sources = own.compactMap { reading in reading.found.withLock { $0 } }

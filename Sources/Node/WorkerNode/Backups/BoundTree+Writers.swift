@@ -58,7 +58,7 @@ extension VolumeFreezer {
             } catch let failure as Failure where failure.code == .conflict {
                 // A writer has started or stopped. The last read reports a lasting conflict.
             }
-            try await Task.sleep(for: BackupLimits.fileRetryInterval)
+            try await Clock.sleep(for: BackupLimits.fileRetryInterval)
         }
         // Some programs never release their lock.
         return try await frozen([source.name], limit: ModelLimits.freeze, read)

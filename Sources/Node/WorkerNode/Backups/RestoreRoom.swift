@@ -1,4 +1,5 @@
 import ClusterMessages
+import LinuxSystem
 import Primitives
 import Restic
 
@@ -39,7 +40,7 @@ struct RestoreRoom: Sendable {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await download() }
             group.addTask {
-                while try usableBytes() > 0 { try await Task.sleep(for: BackupLimits.roomInterval) }
+                while try usableBytes() > 0 { try await Clock.sleep(for: BackupLimits.roomInterval) }
                 throw Failure(
                     .resourceExhausted,
                     "the backup needs up to \(bytes >> 20) MiB, and does not fit into the \(usable >> 20) MiB that "

@@ -39,7 +39,7 @@ final class UnusedReads: Sendable {
             let running = reads.withLock { $0.values.filter { $0.volumes.contains(volume) } }
             if running.isEmpty { return }
             for read in running { read.cancel() }
-            try await Task.sleep(for: BackupLimits.interruptionInterval)
+            try await Clock.sleep(for: BackupLimits.interruptionInterval)
         }
     }
 }

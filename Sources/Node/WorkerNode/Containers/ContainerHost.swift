@@ -363,7 +363,7 @@ extension Container {
 
     /// Waits while the container is paused: a user paused it, and expects to find it unchanged.
     func awaitUnpaused() async throws {
-        while try await isPaused() { try await Task.sleep(for: WorkerLimits.unpausePollInterval) }
+        while try await isPaused() { try await Clock.sleep(for: WorkerLimits.unpausePollInterval) }
     }
 }
 

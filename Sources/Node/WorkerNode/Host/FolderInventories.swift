@@ -31,7 +31,7 @@ final class FolderInventories: Sendable {
         let deadline = Clock.now + Self.timeout
         for question in questions where claim(question) { try begin(question) }
         while Clock.now < deadline, entries.withLock({ all in questions.contains { all[$0]?.isBusy == true } }) {
-            try await Task.sleep(for: Self.pollInterval)
+            try await Clock.sleep(for: Self.pollInterval)
         }
         return questions.map { question in
             var state = PathState(path: question, .unknown)

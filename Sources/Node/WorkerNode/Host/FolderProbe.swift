@@ -35,7 +35,7 @@ final class FolderProbe: Sendable {
         let count = waiting.count
         while Clock.now < deadline, findings.states.withLock({ $0.count }) < count {
             waiting = try waiting.filter { try !begin($0, disks, findings) }
-            try await Task.sleep(for: Self.pollInterval)
+            try await Clock.sleep(for: Self.pollInterval)
         }
         var answer = inquiry
         answer.states = findings.states.withLock { Array($0.values) }

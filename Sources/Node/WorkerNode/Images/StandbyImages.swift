@@ -32,7 +32,7 @@ actor StandbyImages {
         while true {
             await check(orders)
             if orders.isEmpty { return }
-            do { try await Task.sleep(for: Self.checkInterval) } catch { return }
+            do { try await Clock.sleep(for: Self.checkInterval) } catch { return }
         }
     }
 
@@ -84,7 +84,7 @@ actor StandbyImages {
                 do { try await fetch(name, for: standIn, order) } catch {
                     if !Task.isCancelled { faults[name] = "\(error)" }
                 }
-                try? await Task.sleep(for: backoff.onFailure(now: Clock.now))
+                try? await Clock.sleep(for: backoff.onFailure(now: Clock.now))
             }
         }
         fetches[name] = (standIn, order.peerAddress, task)

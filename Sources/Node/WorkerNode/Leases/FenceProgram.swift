@@ -27,7 +27,7 @@ final class FenceProgram: Sendable {
         Task { await LeaseClient.repeating { await self.renewAtLeader() } }
         Task { await LeaseClient.repeating { await self.renewAtGrantors() } }
         var plan = FenceState.blank
-        while check(&plan) { try? await Task.sleep(for: FenceLimits.checkInterval) }
+        while check(&plan) { try? await Clock.sleep(for: FenceLimits.checkInterval) }
     }
 
     /// - Parameter plan: the last state that was read of swarmd.

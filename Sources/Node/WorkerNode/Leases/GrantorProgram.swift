@@ -38,7 +38,7 @@ final class GrantorProgram: Sendable {
 
     /// Returns when there is nothing to grant or carry, or no source has asked for long.
     func run() async throws {
-        try await Task.sleep(for: LeaseLimits.renewalInterval)
+        try await Clock.sleep(for: LeaseLimits.renewalInterval)
         var isListening = false
         // swarmd can end only the recorded process.
         while GrantorProcess.recorded(in: record)?.pid == getpid(), !granted.isEmpty || !guests.isEmpty {
@@ -48,7 +48,7 @@ final class GrantorProgram: Sendable {
             }
             if accepted.isCarrying { lastRenewal.withLock { $0 = Clock.now } }
             if Clock.now > lastRenewal.withLock({ $0 }) + FenceLimits.grantorIdleTimeout { return }
-            try await Task.sleep(for: LeaseLimits.renewalInterval)
+            try await Clock.sleep(for: LeaseLimits.renewalInterval)
         }
     }
 

@@ -204,7 +204,7 @@ public final class NodeLeases: Sendable {
     public func reclaimPort(isFree: @Sendable () -> Bool = { true }) async {
         guard standIn.withLock({ $0.end() }) else { return }
         let deadline = Clock.now + FenceLimits.portTimeout
-        while !isFree(), Clock.now < deadline, (try? await Task.sleep(for: FenceLimits.portInterval)) != nil {}
+        while !isFree(), Clock.now < deadline, (try? await Clock.sleep(for: FenceLimits.portInterval)) != nil {}
     }
 
     /// The nodes behind NAT that grant leases to this one, and take its calls through its own listener.

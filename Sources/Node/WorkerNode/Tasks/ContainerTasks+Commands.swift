@@ -17,7 +17,7 @@ extension ContainerTasks {
             guard let record = records[id], record.task.desiredState == .running, !record.isForgotten,
                 Clock.now < deadline
             else { throw Failure(.failedPrecondition, "its client has not attached to it") }
-            try await Task.sleep(for: WorkerLimits.commandPollInterval)
+            try await Clock.sleep(for: WorkerLimits.commandPollInterval)
         }
     }
 
@@ -30,7 +30,7 @@ extension ContainerTasks {
             Clock.now < deadline
         {
             if awaitingClient.withLock({ $0.contains(id) }) { return container(of: id) }
-            try await Task.sleep(for: WorkerLimits.commandPollInterval)
+            try await Clock.sleep(for: WorkerLimits.commandPollInterval)
         }
         return nil
     }

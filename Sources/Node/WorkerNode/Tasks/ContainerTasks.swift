@@ -618,7 +618,7 @@ extension ContainerTasks {
         let code: Int32? = try await withThrowingTaskGroup(of: Int32?.self) { group in
             group.addTask { try await program.wait() }
             group.addTask {
-                try await Task.sleep(for: limit)
+                try await Clock.sleep(for: limit)
                 // The other child task then sees the exit.
                 Glibc.kill(program.pid, SIGKILL)
                 return nil
@@ -670,7 +670,7 @@ extension ContainerTasks {
         while Clock.now < deadline, await isRelieved(), let sockets = try? container.sockets(),
             sockets.contains(where: { ports.contains($0.port) && $0.isOpen(to: nodes) })
         {
-            do { try await Task.sleep(for: pause) } catch { return }
+            do { try await Clock.sleep(for: pause) } catch { return }
             pause = min(pause * 2, WorkerLimits.maxRequestPollInterval)
         }
     }

@@ -1,4 +1,5 @@
 import ClusterModel
+import LinuxSystem
 import Logging
 import Synchronization
 
@@ -9,7 +10,7 @@ extension NodeVolumes {
         let bell = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         serviceEnds.withLock { $0 = bell.continuation }
         let timer = Task {
-            while (try? await Task.sleep(for: VolumeLimits.previewInterval)) != nil { bell.continuation.yield() }
+            while (try? await Clock.sleep(for: VolumeLimits.previewInterval)) != nil { bell.continuation.yield() }
         }
         defer { timer.cancel() }
         for await _ in bell.stream {

@@ -81,7 +81,7 @@ extension NodeVolumes {
                         "\(other.name) still writes to the volume for \(claim.target), and two tasks must not: stop it first, or give the "
                             + "service the label \(SlotHomes.label)=false, with which each task gets an empty volume")
                 }
-                try await Task.sleep(for: VolumeLimits.handoverInterval)
+                try await Clock.sleep(for: VolumeLimits.handoverInterval)
             }
         }
     }
@@ -113,7 +113,7 @@ extension NodeVolumes {
     ///
     /// - Parameter wanted: asks the managers for the node's volumes that services name or wait for.
     public func expireAbandoned(sparing wanted: @Sendable () async throws -> [String]) async {
-        while (try? await Task.sleep(for: VolumeLimits.abandonedInterval)) != nil {
+        while (try? await Clock.sleep(for: VolumeLimits.abandonedInterval)) != nil {
             do { try await removeAbandoned(sparing: wanted) } catch {
                 log.info("the volumes of removed services stay for now: \(error)")
             }

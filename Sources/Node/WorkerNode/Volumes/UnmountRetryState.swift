@@ -1,3 +1,4 @@
+import LinuxSystem
 import Logging
 import Primitives
 import Synchronization
@@ -24,7 +25,7 @@ extension NodeVolumes {
             var pause = VolumeLimits.unmountFirstPause
             var hasPaid = false
             for _ in 0..<VolumeLimits.unmountAttempts {
-                try? await Task.sleep(for: pause)
+                try? await Clock.sleep(for: pause)
                 guard let self else { return }
                 hasPaid = await retryUnmountsOnce()
                 if hasPaid { break }

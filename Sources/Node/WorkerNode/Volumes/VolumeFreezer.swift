@@ -66,7 +66,7 @@ struct VolumeFreezer: Sendable {
                     for container in frozen { try await container.freeze() }
                     group.addTask { try await checked(names, frozen: running, body) }
                     group.addTask {
-                        try await Task.sleep(for: limit)
+                        try await Clock.sleep(for: limit)
                         throw Failure(
                             .deadlineExceeded,
                             "reading the changed files of \(names.joined(separator: ", ")) takes longer than the "

@@ -56,7 +56,7 @@ public struct ChallengeRecord: Sendable {
         switch try await propagation(within: ACMELimits.propagation) {
         case .complete: break
         case .lagging(let server): return server
-        case .unknown: try await Task.sleep(for: ACMELimits.blindPropagation)
+        case .unknown: try await Clock.sleep(for: ACMELimits.blindPropagation)
         }
         return nil
     }
@@ -101,7 +101,7 @@ public struct ChallengeRecord: Sendable {
             let response = try? await ZoneServer(host: server).ask(.txt, of: owner)
             if response?.has(text: value) == false {
                 guard Clock.now < deadline else { return .lagging(server: server.quotable) }
-                try await Task.sleep(for: ACMELimits.propagationPoll)
+                try await Clock.sleep(for: ACMELimits.propagationPoll)
             } else {
                 isSeen = isSeen || response != nil
                 waiting.removeFirst()

@@ -49,7 +49,7 @@ extension NodeConnections {
                 // Callers report the missing connection, and the agent's session its cause.
                 if (error as? RPCError)?.code != .unavailable { pause = WireLimits.connectBackoffLast }
             }
-        } while (try? await Task.sleep(for: pause)) != nil
+        } while (try? await Clock.sleep(for: pause)) != nil
     }
 
     /// If this fails, the ticket expires and the manager closes the caller's connection.

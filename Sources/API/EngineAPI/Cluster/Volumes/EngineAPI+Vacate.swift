@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LinuxSystem
 import Orchestration
 import Primitives
 
@@ -17,7 +18,7 @@ extension EngineAPI {
         }
         let deadline = ContinuousClock.now + Self.vacatingTimeout
         while ContinuousClock.now < deadline, try await managerTables().isVacating(node.id) {
-            try await Task.sleep(for: EngineLimits.demotionPollInterval)
+            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
         }
     }
 }

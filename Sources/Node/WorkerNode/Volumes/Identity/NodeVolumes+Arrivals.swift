@@ -68,7 +68,7 @@ extension NodeVolumes {
         let folder = folders.data(name)
         // A container may be pausing in its copying, or may only have served as the target of `cp`.
         let rest = watched.isMounted ? VolumeLimits.mountedRestTime : VolumeLimits.restTime
-        if watched.isMounted { try? await Task.sleep(for: rest) }
+        if watched.isMounted { try? await Clock.sleep(for: rest) }
         var pause = watched.isMounted ? rest / 3 : VolumeLimits.restInterval
         while arrivals.withLock({ $0[name] == watched }) {
             let (start, time) = (Clock.now, Clock.wallTime)
@@ -85,7 +85,7 @@ extension NodeVolumes {
             }
             // A plain container that works on its own volume never lets it rest.
             let share = watched.isMounted ? VolumeLimits.mountedRestShare : 1
-            try? await Task.sleep(for: max(pause, (Clock.now - start) * share))
+            try? await Clock.sleep(for: max(pause, (Clock.now - start) * share))
             if watched.isMounted { pause = min(pause * 2, VolumeLimits.longestRestInterval) }
         }
     }

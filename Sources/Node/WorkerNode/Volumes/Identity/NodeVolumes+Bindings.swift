@@ -78,7 +78,7 @@ extension NodeVolumes {
                     let message = "cannot give the volume \(binding.volume) the chosen data: \(failure.message)"
                     throw TaskFailure(Failure(.conflict, message), .volumeMissing, subject: binding.volume)
                 }
-                try await Task.sleep(for: VolumeLimits.idleInterval)
+                try await Clock.sleep(for: VolumeLimits.idleInterval)
             }
         }
     }

@@ -142,7 +142,7 @@ final class VolumePlugins: Sendable {
             } catch {
                 guard error.kind == .unreached, Clock.now + pause < end, !Task.isCancelled else { throw error }
             }
-            try? await Task.sleep(for: pause)
+            try? await Clock.sleep(for: pause)
             pause = min(pause * 2, VolumeLimits.pluginLongestPause)
         }
     }
@@ -196,7 +196,7 @@ final class VolumePlugins: Sendable {
                 return (Int(response.status.code), Array(body.readableBytesView))
             }
             group.addTask {
-                try await Task.sleep(for: limit)
+                try await Clock.sleep(for: limit)
                 return nil
             }
             defer { group.cancelAll() }

@@ -44,7 +44,7 @@ struct CopySession {
             try await writer.write(.begin(start))
             // The reading side runs the session, and so needs the writer. The call's end cancels this wait.
             writers.continuation.yield(writer)
-            while true { try await Task.sleep(for: VolumeLimits.sendCeiling) }
+            while true { try await Clock.sleep(for: VolumeLimits.sendCeiling) }
         } reading: { answers in
             // A plain move never freezes its tasks.
             let baselines = transfer.phase == .standby || transfer.interval > .zero ? TreeBaselines() : nil
@@ -88,7 +88,7 @@ struct CopySession {
 
     /// Runs until it is cancelled, in a task of its own because a pass may wait for the network.
     private static func watchRoom(for baselines: TreeBaselines) async throws {
-        while (try? await Task.sleep(for: VolumeLimits.baselineRoomInterval)) != nil {
+        while (try? await Clock.sleep(for: VolumeLimits.baselineRoomInterval)) != nil {
             if !baselines.isEmpty { try await OwnThread.run("volume-room") { baselines.yieldRoom() } }
         }
         try await OwnThread.run("volume-room") { baselines.removeAll() }
@@ -164,7 +164,7 @@ struct CopySession {
             try await write(.endOfPass)
             lastProbe = Clock.now
         }
-        try await Task.sleep(
+        try await Clock.sleep(
             for: transfer.phase == .switching ? VolumeLimits.handoverInterval : VolumeLimits.idleInterval)
     }
 
@@ -218,7 +218,7 @@ struct CopySession {
             time = try await sendFrozenPass(readsWholeFiles: pass.untrackedFiles > 0)
             let end = Clock.now + VolumeLimits.restCeiling
             while Clock.now < end, try await isChangedByHand(around: time) {
-                try await Task.sleep(for: VolumeLimits.restTime)
+                try await Clock.sleep(for: VolumeLimits.restTime)
                 try sending.checkOriginals()
                 pass = try await send()
                 time = try await sendFrozenPass(readsWholeFiles: pass.untrackedFiles > 0)
@@ -323,7 +323,7 @@ struct CopySession {
             // Time that was spent reading earns no more than a short burst.
             if Clock.now > due + VolumeLimits.idleInterval { due = Clock.now }
             due = due + share
-            if due > Clock.now { try await Task.sleep(for: due - Clock.now) }
+            if due > Clock.now { try await Clock.sleep(for: due - Clock.now) }
         }
         try await write(.endOfPass)
     }

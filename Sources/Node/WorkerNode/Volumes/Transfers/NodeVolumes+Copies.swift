@@ -97,7 +97,7 @@ extension NodeVolumes {
                 return try await body()
             }
             if let result { return result }
-            try await Task.sleep(for: VolumeLimits.handoverInterval)
+            try await Clock.sleep(for: VolumeLimits.handoverInterval)
         }
     }
 
@@ -111,7 +111,7 @@ extension NodeVolumes {
                     phase == .switching || phase.isHandedOver && copy?.suffices(for: phase) != false,
                     Clock.now < end
                 else { throw Failure(.failedPrecondition, "the volume \(claim.volume) has not arrived on this node") }
-                try await Task.sleep(for: VolumeLimits.handoverInterval)
+                try await Clock.sleep(for: VolumeLimits.handoverInterval)
             }
         }
     }

@@ -111,7 +111,7 @@ final class Sending: Sendable {
             let end = Clock.now + backoff.onFailure(now: Clock.now)
             // A new phase or address ends the pause, and so does the machine's shutdown.
             while Clock.now < end, self.order == order, read({ $0.flushRequest }) == flush, !Task.isCancelled {
-                try? await Task.sleep(for: VolumeLimits.idleInterval)
+                try? await Clock.sleep(for: VolumeLimits.idleInterval)
             }
         }
     }

@@ -78,7 +78,7 @@ private final class VolumeSizes: Sendable {
         }
         let end = Clock.now + VolumeLimits.measuringTimeout
         while Clock.now < end, state.withLock({ $0.isMeasuring }) {
-            try await Task.sleep(for: VolumeLimits.measuringInterval)
+            try await Clock.sleep(for: VolumeLimits.measuringInterval)
         }
         return state.withLock { $0.bytes }
     }

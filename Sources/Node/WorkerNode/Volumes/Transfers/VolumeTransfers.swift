@@ -101,7 +101,7 @@ public actor VolumeTransfers {
         publishSenders()
         if sendings.isEmpty { return }
         watching = Task {
-            while (try? await Task.sleep(for: VolumeLimits.probeInterval)) != nil { publishSenders() }
+            while (try? await Clock.sleep(for: VolumeLimits.probeInterval)) != nil { publishSenders() }
         }
     }
 
@@ -180,7 +180,7 @@ public actor VolumeTransfers {
                 && Clock.now < start + (state.fault.isEmpty ? VolumeLimits.flushCeiling : VolumeLimits.flushTimeout)
         }
         while !isStopped, !Task.isCancelled, standbys.contains(where: { isAwaited($0.read { $0 }) }) {
-            try? await Task.sleep(for: VolumeLimits.handoverInterval)
+            try? await Clock.sleep(for: VolumeLimits.handoverInterval)
         }
         return standbys.map { $0.read { $0 } }.filter { !$0.isFlushed }.map { state in
             let (names, peer) = (state.order.transfer.volumes, state.order.peerName)
@@ -282,7 +282,7 @@ public actor VolumeTransfers {
                 let pause = backoff.onFailure(now: Clock.now)
                 // A task that is still stopping is the usual reason for the first failures.
                 if pause == VolumeLimits.sendCeiling { volumes.log.warning("a transfer of volumes waits: \(error)") }
-                try? await Task.sleep(for: pause)
+                try? await Clock.sleep(for: pause)
             }
         }
     }
@@ -322,7 +322,7 @@ public actor VolumeTransfers {
     ) async throws {
         // The source may have got its order first.
         let end = Clock.now + VolumeLimits.orderTimeout
-        while orders[id] == nil, Clock.now < end { try await Task.sleep(for: VolumeLimits.handoverInterval) }
+        while orders[id] == nil, Clock.now < end { try await Clock.sleep(for: VolumeLimits.handoverInterval) }
         // The copies of earlier transfers must be at rest before this one takes them.
         _ = await settling?.value
         // So must a volume that is becoming a copy, if it moves back at once.
