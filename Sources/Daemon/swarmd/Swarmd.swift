@@ -101,7 +101,10 @@ struct Swarmd: AsyncParsableCommand {
     private static let trimBytes: Int32 = 8 << 20
     /// How often free pages go back to the kernel. Otherwise each heap keeps the size of its largest burst, and the sum
     /// creeps up for as long as the daemon runs.
-    private static let trimInterval = Duration.seconds(20)
+    private static let trimInterval = Duration.seconds(2)
+    /// Large heaps take longer to trim. The pause is at least this many times as long as the last trim.
+    private static let trimPauseFactor = 200
+    private static let longestTrimPause = Duration.seconds(60)
 
     /// Free blocks per size in each thread's lock-free malloc cache. A batch of writes exhausts the default of seven at
     /// once, and a manager then spends a tenth of its time in the arenas. Over time the cache of every busy thread fills
@@ -124,7 +127,7 @@ struct Swarmd: AsyncParsableCommand {
         }
         signal(SIGPIPE, SIG_IGN)
         CurrentProcess.tuneHeaps(Swarmd.heaps, trimBytes: Swarmd.trimBytes, mappedBytes: Swarmd.mappedBytes)
-        Task { while (try? await PollTimer.wait(Swarmd.trimInterval)) != nil { CurrentProcess.trimHeaps() } }
+        Task { try await Swarmd.keepTrimmingHeaps() }
         LoggingSystem.bootstrap { LineLogHandler(label: $0) }
         var log = Logger(label: "swarmd")
         guard let level = Logger.Level(rawValue: logLevel) else {
@@ -171,6 +174,17 @@ struct Swarmd: AsyncParsableCommand {
             var text = "swarmd: \(error)\n"
             text.withUTF8 { _ = write(2, $0.baseAddress, $0.count) }
             throw ExitCode.failure
+        }
+    }
+
+    private static func keepTrimmingHeaps() async throws {
+        var next = Clock.now
+        while true {
+            try await PollTimer.wait(trimInterval)
+            let start = Clock.now
+            guard start >= next else { continue }
+            CurrentProcess.trimHeaps()
+            next = start + min((Clock.now - start) * trimPauseFactor, longestTrimPause)
         }
     }
 
