@@ -73,6 +73,23 @@ class LostVisitors(Visited):
         self.is_green(*[{"ADMITS": "host == 'shop.test'"}] * 2)
         self.becomes(self.visit, "200 2")
 
+    def test_proxy_is_asked_only_once_its_dependency_serves(self) -> None:
+        app = {
+            "command": ["sh", "-c", "sleep 5; exec httpd -f -p 9000"],
+            "healthcheck": {"test": "nc 127.0.0.1 9000 </dev/null", "interval": "1s", "start_period": "1m"},
+        }
+        relay = "nc app 9000 </dev/null >/dev/null 2>&1; echo relayed with $$? >&2"
+        proxy = {
+            "command": ["nc", "-ll", "-p", "8000", "-e", "sh", "-c", relay],
+            "ports": [f"{self.port}:8000"],
+            "depends_on": ["app"],
+        }
+        box = {"image": IMAGE, "init": True}
+        self.deploy({"services": {"app": box | app, "proxy": box | proxy}})
+        logs = ("service", "logs", "--raw", f"{self.name}_proxy")
+        eventually(lambda: self.assertIn("relayed", self.swarmctl(*logs).output))
+        self.assertEqual(self.swarmctl(*logs).output.strip(), "relayed with 0")
+
     def routed(self, **route: object) -> Keys:
         self.has_route, self.host = True, f"ann.{self.name}.test"
         return {"x-http": {"host": self.host, "port": 8000} | route}

@@ -649,7 +649,8 @@ extension Agent {
             ports[id]?.followSidecars(otherServes: otherServes)
         }
         var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
-        if let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
+        let isEarly = ports[id]?.mayPostponeVisit(now: now) == true && hasStartingDependency(record.task)
+        if !isEarly, let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
         return directives + nextScan(of: id, now: now)
     }
 

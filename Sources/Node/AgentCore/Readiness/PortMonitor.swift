@@ -69,6 +69,11 @@ struct PortMonitor: Sendable {
         hasPassed || unansweredPort == nil ? dueVisit(now: now) : firstAnswer?.dueProbe(now: now)
     }
 
+    /// Whether the task is new, and no client waits for its visit.
+    func mayPostponeVisit(now: Instant) -> Bool {
+        visitors?.holds == false && now - startedAt < AgentLimits.firstAnswerTimeout
+    }
+
     mutating func dueVisit(now: Instant) -> Readiness? {
         visitors.map { open.contains($0.port) } == true ? visitors?.dueProbe(now: now) : nil
     }

@@ -42,6 +42,15 @@ extension Agent {
         return .readiness(hosts: hosts)
     }
 
+    /// Whether a service in its `depends_on` has tasks, of which none serves. A request would do harm then: nginx shuns
+    /// servers that have refused one for ten seconds.
+    func hasStartingDependency(_ task: ClusterTask) -> Bool {
+        traits(of: task).dependencies.contains { name in
+            let serving = endpoints.values.filter { $0.value.serviceName == name }.map(\.value.isServing)
+            return !serving.isEmpty && !serving.contains(true)
+        }
+    }
+
     private func routeHost(of task: ClusterTask) -> String? {
         guard !task.spec.httpPorts.isEmpty, case .http(let http)? = task.spec.container.readiness?.probe,
             !http.headers.keys.contains(where: { $0.lowercased() == "host" })
