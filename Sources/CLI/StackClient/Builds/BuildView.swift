@@ -3,7 +3,8 @@ package import SwarmClient
 
 /// Shows a build's progress on standard error, because standard output may carry an archive.
 package struct BuildView {
-    package enum Mode: String, CaseIterable {
+    /// Without the explicit `Sendable`, Swift 6.2 crashes at a conformance in another module.
+    package enum Mode: String, CaseIterable, Sendable {
         /// `tty` on a terminal, else `plain`.
         case auto
         /// The full output of all commands.
