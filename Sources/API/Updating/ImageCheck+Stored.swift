@@ -15,7 +15,7 @@ extension ImageCheck {
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
             (row.AutoUpdate, row.TooManyTags) = (image.service.spec.updateSchedule?.text, image.hasTooManyTags)
             if image.newerDigest != nil || image.questions.isEmpty || image.hold == .unfinished {
-                (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.rawValue)
+                (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.reason)
             }
             row.CanUpdate = image.newerDigest != nil && image.hold?.isFirm != true
             row.Updating = stored.runs.contains { $0.services.contains(image.name) }
@@ -49,7 +49,7 @@ extension ImageUpdates {
                 throw Failure(.notFound, "stack \(stack) has no service \(name), or is a preview")
             }
             if let hold = image.hold, hold.isFirm {
-                throw Failure(.failedPrecondition, "\(image.name) cannot be updated: \(hold.rawValue)")
+                throw Failure(.failedPrecondition, "\(image.name) cannot be updated: \(hold.reason)")
             }
             guard !runs.contains(where: { !$0.isScheduled && $0.services.contains(image.name) }) else {
                 throw Failure(.alreadyExists, "an update of \(image.name) is under way: see `swarmctl stack status`")

@@ -4,18 +4,24 @@ import Orchestration
 import Primitives
 
 /// The reason for which an update skips a service. The names of the cases are part of the API.
-enum ImageHold: String, Sendable {
-    case built = "its image was built in the cluster, or pushed to it"
-    case unresolved = "it was deployed without asking a registry for its digest"
-    case pinned = "its digest is pinned"
-    case stackless = "it belongs to no stack"
-    case stopped = "it has 0 replicas"
-    case maintenance = "its stack is in maintenance"
-    case unfinished = "its last update is not complete"
-    case failed = "the update to this image has failed"
-    case left = "it had this image before, and was taken to another"
-    case database = "an earlier update of this database has failed"
-    case schedule = "its label swarm.auto-update is not a valid schedule"
+enum ImageHold: Sendable {
+    case built, unresolved, pinned, stackless, stopped, maintenance, unfinished, failed, left, database, schedule
+
+    var reason: String {
+        switch self {
+        case .built: "its image was built in the cluster, or pushed to it"
+        case .unresolved: "it was deployed without asking a registry for its digest"
+        case .pinned: "its digest is pinned"
+        case .stackless: "it belongs to no stack"
+        case .stopped: "it has 0 replicas"
+        case .maintenance: "its stack is in maintenance"
+        case .unfinished: "its last update is not complete"
+        case .failed: "the update to this image has failed"
+        case .left: "it had this image before, and was taken to another"
+        case .database: "an earlier update of this database has failed"
+        case .schedule: "its label \(OwnLabel.autoUpdate.name) is not a valid schedule"
+        }
+    }
 
     /// Whether it also holds for a service that a user names.
     var isFirm: Bool { [.built, .unresolved, .pinned, .stackless, .stopped].contains(self) }
@@ -175,7 +181,7 @@ extension ServiceSpec {
     public func warningsOfAutoUpdate(in tables: ClusterTables) -> [String] {
         guard let text = labels[ImageUpdates.label] else { return [] }
         var reason = StoredFeature.refusal(of: [.imageUpdate], in: tables)?.message
-        if stack == nil { reason = ImageHold.stackless.rawValue }
+        if stack == nil { reason = ImageHold.stackless.reason }
         do throws(Failure) { _ = try CronExpression(text) } catch { reason = error.message }
         return reason.map { ["service \(name) is not updated automatically: \($0)"] } ?? []
     }

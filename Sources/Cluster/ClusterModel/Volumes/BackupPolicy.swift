@@ -3,14 +3,25 @@ public import Primitives
 /// When and how a volume is backed up. Read from the volume's labels in a service's mount, which every client passes
 /// through, and whose change replaces no task.
 public struct BackupPolicy: Hashable, Sendable {
-    public enum Label: String, Hashable, Sendable, CaseIterable {
-        case repository = "swarm.backup"
-        case times = "swarm.backup.at"
-        case timeZone = "swarm.backup.timezone"
-        case keep = "swarm.backup.keep"
-        case before = "swarm.backup.before"
-        case service = "swarm.backup.service"
-        case freeze = "swarm.backup.freeze"
+    public enum Label: RawRepresentable, Hashable, Sendable, CaseIterable {
+        case repository, times, timeZone, keep, before, service, freeze
+
+        public init?(rawValue: String) {
+            guard let label = Self.allCases.first(where: { $0.rawValue == rawValue }) else { return nil }
+            self = label
+        }
+
+        public var rawValue: String {
+            switch self {
+            case .repository: OwnLabel.backup.name
+            case .times: "swarm.backup.at"
+            case .timeZone: "swarm.backup.timezone"
+            case .keep: "swarm.backup.keep"
+            case .before: "swarm.backup.before"
+            case .service: "swarm.backup.service"
+            case .freeze: "swarm.backup.freeze"
+            }
+        }
     }
 
     /// Keeps the last backup of each of the `count` most recent periods that have one.
