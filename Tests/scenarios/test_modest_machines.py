@@ -106,7 +106,7 @@ class MissingFiles(MachineCase):
         self.swarmctl("service", "update", "--detach", "--force", f"{self.name}_bare")
         self.becomes(lambda: (self.listed("Problems", "mount-missing"), len(self.tasks(f"{self.name}_bare"))), ([], 1))
 
-    def test_bare_mount_point_below_a_writable_bind_is_a_problem(self) -> None:
+    def test_bare_mount_point_below_a_writable_bind_is_advice(self) -> None:
         for name in ("late", "early"):
             share = f"{self.folder}/{name}/films"
             self.sh(f"mkdir -p {share}; echo 'nas:/a {share} nfs nofail 0 0' >>/etc/fstab")
@@ -115,8 +115,9 @@ class MissingFiles(MachineCase):
         self.deploy({"services": {name: IDLE | {"volumes": [f"{self.folder}/{bind}"]} for name, bind in binds.items()}})
         self.sh("echo >>/etc/fstab")
         self.becomes(
-            lambda: [text.split()[1] for text in self.listed("Problems", "mount-missing")], [f"{self.name}_writer"]
+            lambda: [text.split()[2] for text in self.listed("Advice", "task-shortfall")], [f"{self.name}_writer"]
         )
+        self.assertIn("films is in /etc/fstab, but is not mounted", self.swarmctl("status").output)
 
     def test_user_namespace_that_a_file_system_refuses_is_named(self) -> None:
         self.sh(f"mount --mkdir -t ramfs ram {self.folder}/ram")

@@ -18,6 +18,8 @@ public struct Shortfall: Hashable, Sendable {
         public static let tunDevice = Kind(name: "tun-device")
         /// A task has the folder that a file system of fstab should cover.
         public static let mount = Kind(name: "mount")
+        /// A task has such a folder inside a bind, and may never use it.
+        public static let innerMount = Kind(name: "inner-mount")
     }
 
     static let maximumPerNode = 64
@@ -41,6 +43,7 @@ public struct Shortfall: Hashable, Sendable {
         case .processLimit: "a limit on processes"
         case .userNamespace: "a user namespace"
         case .egressRules: "the edition's x-egress"
+        case .innerMount: "a file system inside its bind"
         default: kind.name
         }
     }
@@ -54,6 +57,7 @@ public struct Shortfall: Hashable, Sendable {
         case .userNamespace:
             [.preferred, .auto].contains(task.container.userNamespace) && task.userNamespaceObstacle == nil
         case .egressRules: task.hasOptionalEgress
+        case .innerMount: true
         default: false
         }
     }

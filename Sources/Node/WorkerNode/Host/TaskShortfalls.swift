@@ -49,7 +49,7 @@ public struct TaskShortfalls: Sendable {
             guard let container = tasks.container(of: task.id),
                 let mounts = try? MountInfo.ofProcess("\(container.pid)")
             else { continue }
-            var own = points.filter { $0.isBound(in: mounts) }.map { $0.shortfall(of: task.serviceID) }
+            var own = points.compactMap { $0.shortfall(of: task.serviceID, mounts: mounts) }
             let folder = tasks.folder(of: task.id)
             let users = Shortfall(
                 .userNamespace,
@@ -88,26 +88,32 @@ struct BareMountPoint {
         }
     }
 
-    /// A bind of a folder above it counts too, unless that is read-only or the machine's root.
-    ///
     /// - Parameter mounts: a container's. With propagation, the file system has covered the folder there too.
-    func isBound(in mounts: [MountInfo]) -> Bool {
-        mounts.contains { mount in
-            let bound = mount.root.pathNames
-            let rest = root.dropFirst(bound.count)
-            let isAbove = root.starts(with: bound) && !mount.isReadOnly && rest.count < path.pathNames.count
-            guard mount.device == device, bound.starts(with: root) || isAbove else { return false }
-            let place = mount.mountPoint.pathNames + Array(rest)
-            return !mounts.contains { $0.parent == mount.id && place.starts(with: $0.mountPoint.pathNames) }
-        }
-    }
-
-    func shortfall(of service: ServiceID) -> Shortfall {
+    func shortfall(of service: ServiceID, mounts: [MountInfo]) -> Shortfall? {
+        let kinds = mounts.compactMap { kind(of: $0, among: mounts) }
+        if kinds.isEmpty { return nil }
         let start = isMounted ? "Its files there are hidden now" : "Save its files there, which the mount will hide"
+        // Only a problem has a command of its own.
+        let restart =
+            kinds.contains(.mount) ? "" : " Otherwise mount it, and run swarmctl service update --force SERVICE."
         return Shortfall(
-            .mount,
+            kinds.contains(.mount) ? .mount : .innerMount,
             reason: "\(path) is in /etc/fstab, but "
                 + (isMounted ? "was mounted after the task started" : "is not mounted"),
-            remedy: "\(start). If the task should run without the mount, add noauto to that line.", service: service)
+            remedy: "\(start). If the task should run without the mount, add noauto to that line.\(restart)",
+            service: service)
+    }
+
+    /// A bind of a folder above it counts too, unless that is read-only or the machine's root.
+    private func kind(of mount: MountInfo, among mounts: [MountInfo]) -> Shortfall.Kind? {
+        let bound = mount.root.pathNames
+        let rest = root.dropFirst(bound.count)
+        let isAbove = root.starts(with: bound) && !mount.isReadOnly && rest.count < path.pathNames.count
+        guard mount.device == device, bound.starts(with: root) || isAbove else { return nil }
+        let place = mount.mountPoint.pathNames + Array(rest)
+        if mounts.contains(where: { $0.parent == mount.id && place.starts(with: $0.mountPoint.pathNames) }) {
+            return nil
+        }
+        return bound.starts(with: root) ? .mount : .innerMount
     }
 }
