@@ -31,6 +31,9 @@ public struct Shared<Value: Sendable>: Sendable {
 
     /// The identity of the box. Valid only while a copy keeps the box alive.
     @inlinable public var place: ObjectIdentifier { ObjectIdentifier(box) }
+
+    /// Whether no other copy has the box.
+    @inlinable public mutating func isUnique() -> Bool { isKnownUniquelyReferenced(&box) }
 }
 
 extension Shared: Equatable where Value: Equatable {

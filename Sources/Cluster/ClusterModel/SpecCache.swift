@@ -6,6 +6,8 @@ public struct SpecCache: Sendable {
     /// The cache starts anew when it has this many specs, or this many bytes of their encodings.
     public static let maximumSpecs = 4_096
     public static let maximumBytes = 4 << 20
+    /// Each deployment leaves specs that no task has any more. They go once the cache has doubled, plus this many.
+    public static let spareSpecs = 32
 
     fileprivate struct Key: Hashable {
         let bytes: [UInt8]
@@ -16,17 +18,27 @@ public struct SpecCache: Sendable {
 
     fileprivate var specs: [Key: Shared<TaskSpec>] = [:]
     private var bytes = 0
+    private var usedSpecs = 0
 
     public init() {}
 
     public var count: Int { specs.count }
 
     fileprivate mutating func add(_ spec: Shared<TaskSpec>, for key: Key) {
+        if specs.count >= 2 * usedSpecs + SpecCache.spareSpecs { removeUnused() }
         if specs.count >= SpecCache.maximumSpecs || bytes + key.bytes.count > SpecCache.maximumBytes {
             self = SpecCache()
         }
         specs[key] = spec
         bytes += key.bytes.count
+    }
+
+    private mutating func removeUnused() {
+        for key in Array(specs.keys) where specs[key]?.isUnique() == true {
+            specs[key] = nil
+            bytes -= key.bytes.count
+        }
+        usedSpecs = specs.count
     }
 }
 

@@ -98,7 +98,8 @@ struct Swarmd: AsyncParsableCommand {
     /// The mmap threshold. Raft batches, response pages and the like stay in the heap: mapping them costs a quarter of
     /// the time of a write.
     private static let mappedBytes: Int32 = 4 << 20
-    private static let trimBytes: Int32 = 8 << 20
+    /// Each heap keeps up to this much at its top, which the periodic trim reaches only in the first one.
+    private static let trimBytes: Int32 = 1 << 20
     /// How often free pages go back to the kernel. Otherwise each heap keeps the size of its largest burst, and the sum
     /// creeps up for as long as the daemon runs.
     private static let trimInterval = Duration.seconds(2)

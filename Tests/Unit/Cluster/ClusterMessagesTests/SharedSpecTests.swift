@@ -76,15 +76,28 @@ import Testing
 
     @Test func theCacheIsLimitedByCountAndBytes() throws {
         var specs = SpecCache()
-        for number in 0..<SpecCache.maximumSpecs { _ = try decoded(task(image: "v\(number)").serialized(), &specs) }
+        let kept = try (0..<SpecCache.maximumSpecs).map { try decoded(task(image: "v\($0)").serialized(), &specs) }
         #expect(specs.count == SpecCache.maximumSpecs)
         _ = try decoded(task(image: "further").serialized(), &specs)
+        withExtendedLifetime(kept) {}
         #expect(specs.count == 1)
         for letter in ["a", "b"] {
             let image = String(repeating: letter, count: SpecCache.maximumBytes / 2)
             _ = try decoded(task(image: image).serialized(), &specs)
         }
         #expect(specs.count == 1)
+    }
+
+    @Test func theCacheKeepsOnlySpecsThatAreInUse() throws {
+        var specs = SpecCache()
+        let bytes = task(image: "steady").serialized()
+        let steady = try decoded(bytes, &specs)
+        for number in 0..<10 * SpecCache.spareSpecs {
+            _ = try decoded(task(image: "v\(number)").serialized(), &specs)
+        }
+        #expect(specs.count <= 2 + SpecCache.spareSpecs)
+        let again = try decoded(bytes, &specs)
+        withExtendedLifetime(steady) { #expect(again.sharedSpec.place == steady.sharedSpec.place) }
     }
 
     @Test func onlyTransactionsOfTasksAreJudgedByTheirEntrysFormat() {
