@@ -151,7 +151,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
     }
 
     /// The finished deployments beyond the limits, and those of removed stacks. A stack whose first deployment failed
-    /// has no services either, so failures stay for a while.
+    /// has no services either, so failures stay for a while, unless a success has followed them.
     ///
     /// - Parameter all: oldest first.
     private static func expired(among all: [StoredDeployment], _ tables: ClusterTables, now: Timestamp)
@@ -159,12 +159,13 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
     {
         var living = Set(all.filter { !$0.isFinished }.map(\.stack))
         tables.services.forEachUnordered { if let stack = $0.spec.stack { living.insert(stack) } }
-        var (counts, total) = ([String: Int](), 0)
+        var (counts, total, succeeded) = ([String: Int](), 0, Set<String>())
         return all.reversed().filter { deployment in
             guard deployment.isFinished else { return false }
+            if deployment.phase == .succeeded { succeeded.insert(deployment.stack) }
             let isRemoved =
                 !living.contains(deployment.stack)
-                && (deployment.phase == .succeeded || deployment.since + DeploymentLimits.orphanRetention <= now)
+                && (succeeded.contains(deployment.stack) || deployment.since + DeploymentLimits.orphanRetention <= now)
             counts[deployment.stack, default: 0] += 1
             if isRemoved || counts[deployment.stack, default: 0] > DeploymentLimits.historyPerStack { return true }
             total += 1

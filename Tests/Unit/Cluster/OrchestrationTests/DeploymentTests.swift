@@ -236,6 +236,16 @@ import Testing
         #expect(shop.world.tables.deployments.count == 0)
     }
 
+    @Test mutating func `A removed stack keeps no failure that a success has followed`() throws {
+        _ = try shop.submit { $0.phase = .failed }
+        _ = try shop.submit { $0.phase = .succeeded }
+        try shop.pass(seconds: 1)
+        #expect(shop.world.tables.deployments.count == 2)
+        try shop.world.apply(shop.world.tables.services.sorted.map { .delete(.service($0.id), version: nil) })
+        try shop.pass(seconds: 1)
+        #expect(shop.world.tables.deployments.count == 0)
+    }
+
     @Test mutating func `An author's unfinished deployments are limited`() throws {
         let detached = try shop.submit { ($0.client, $0.phase, $0.rollsBack) = (.detached, .watching, false) }
         for _ in 0..<DeploymentLimits.unfinishedPerAuthor { _ = try shop.submit() }
