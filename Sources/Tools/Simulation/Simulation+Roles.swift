@@ -89,9 +89,11 @@ extension Simulation {
                 retire(former)
             }
             trace("node \(machine.node.value) is a manager now: \(member)")
+            machine.promotedAt = leader.tables.index
             machine.begin(try addManager(member, founders: []))
         } else if node.manager == nil, let manager = machine.manager, isCalm || chance.percent(20) {
             // A demoted manager may keep running as a removed member for a while before it notices.
+            guard leader.tables.index >= machine.promotedAt else { return }
             trace("manager \(manager.id) is a worker now")
             machine.wipe()
             retire(manager)

@@ -75,6 +75,7 @@ extension Simulation {
         guard let service = tables.services[task.serviceID], agents.contains(where: { isOpen($0.id, tables) }) else {
             return .noNode
         }
+        if let owner = task.spec.networkOwner, tables.service(named: owner) == nil { return .ownerMissing }
         for transfer in tables.transfers where transfer.phase != .cancelled && transfer.slots.contains(.init(of: task))
         {
             if transfer.phase != .standby, isAway(transfer.target, tables) { return .nodeAway }
@@ -83,7 +84,8 @@ extension Simulation {
         if task.spec.isLooseReplica, service.spec.mode != .replicated(1) {
             return reason(toWaitAsReplica: task, tables)
         }
-        var homes: Set<NodeID> = []
+        // A volume that an operator has chosen to be empty is on no disk yet.
+        var homes = Set(service.volumeBindings.filter { $0.slot == task.slot && $0.choice != nil }.map(\.node))
         for mount in task.dataMounts {
             let places = places(of: mount.database)
             if waits.restoredAt != nil, isInDoubt(mount, places, tables) { return .restored }

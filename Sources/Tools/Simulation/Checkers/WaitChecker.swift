@@ -15,6 +15,8 @@ struct WaitChecker {
         case branches
         /// An operator has put the volumes of one task on different nodes.
         case scattered
+        /// The service whose network a sidecar uses does not exist.
+        case ownerMissing
         /// The cluster was restored, and cannot know yet where the newest data is.
         case restored
     }

@@ -9,6 +9,8 @@ final class ManagerMachine {
     var lost: RaftID?
     /// Whether the machine was a manager before.
     var wasDemoted = false
+    /// The index of the state that has promoted it. Nodes read their role linearizably, so no older state demotes it.
+    var promotedAt: LogIndex = 0
     private var members: [RaftID] = []
 
     init(_ node: NodeID, manager: SimulatedManager?) {

@@ -411,7 +411,10 @@ extension SimulatedAgent {
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }
         guard isBad || image == Simulation.jobImage || isUnlucky else { return }
         // The container exits whether or not the daemon is running.
-        world.scheduler.after(world.chance.pick(50...1_500) * 1000) { [self] in exited(id, code: isBad ? 1 : 0) }
+        var lifetime = world.chance.pick(50...1_500) * 1000
+        // A former version that outlasted its `monitor` of one second would rightly pass its trial.
+        if isBad, image != "bad" { lifetime /= 2 }
+        world.scheduler.after(lifetime) { [self] in exited(id, code: isBad ? 1 : 0) }
     }
 
     private func scanned(_ id: TaskID) {
