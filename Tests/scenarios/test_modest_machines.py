@@ -117,7 +117,8 @@ class MissingFiles(MachineCase):
         self.becomes(
             lambda: [text.split()[2] for text in self.listed("Advice", "task-shortfall")], [f"{self.name}_writer"]
         )
-        self.assertIn("films is in /etc/fstab, but is not mounted", self.swarmctl("status").output)
+        self.assertIn("films is in /etc/fstab, but is not mounted", self.listed("Advice", "task-shortfall")[0])
+        self.assertEqual(self.listed("Problems", "mount-missing"), [])
 
     def test_user_namespace_that_a_file_system_refuses_is_named(self) -> None:
         self.sh(f"mount --mkdir -t ramfs ram {self.folder}/ram")
