@@ -69,6 +69,11 @@ class MachineFaults(ContainerCase):
         self.assert_contains(error, str(file), "not a folder", "--state")
         self.assertEqual(file.read_text(), "kept\n")
 
+    def test_lab_down_leaves_a_folder_that_is_no_lab(self) -> None:
+        file = self.write("project/file", "kept\n")
+        self.assertIn("is no lab", self.execute(self.programs / "swarmctl", "lab", "down", "--dir", file.parent).stdout)
+        self.assertEqual(file.read_text(), "kept\n")
+
     def test_read_only_state_folder_is_named(self) -> None:
         with self.daemon_down():
             self.on("n1", "mount", "-o", "remount,ro,bind", STATE)

@@ -204,6 +204,11 @@ struct LabControl {
             while folder.isSupervisor(pid) && Clock.now < deadline { usleep(10_000) }
         }
         try LabCgroups.remove(parent: folder.cgroupParent)
+        // A mistaken --dir must not cost somebody's files.
+        guard folder.exists(folder.settings) || folder.exists(folder.supervisorLog) else {
+            if rmdir(folder.path) != 0, folder.exists(folder.path) { print("\(folder.path) is no lab, and stays") }
+            return
+        }
         for part in ["lab.pid", "lab.conf", "ready"] { unlink("\(folder.path)/\(part)") }
         try Tool.run("rm", "-rf", "--one-file-system", folder.path)
     }
