@@ -74,6 +74,12 @@ class MachineFaults(ContainerCase):
         self.assertIn("is no lab", self.execute(self.programs / "swarmctl", "lab", "down", "--dir", file.parent).stdout)
         self.assertEqual(file.read_text(), "kept\n")
 
+    def test_lab_down_leaves_the_files_from_before_the_lab(self) -> None:
+        file, lab = self.write("p/file", "kept\n"), (self.programs / "swarmctl", "lab")
+        self.execute(*lab, "up", "--dir", file.parent, "--managers=1", "--workers=0", "--prefix=10.213.251")
+        self.execute(*lab, "down", "--dir", file.parent)
+        self.assertEqual(list(file.parent.iterdir()), [file])
+
     def test_read_only_state_folder_is_named(self) -> None:
         with self.daemon_down():
             self.on("n1", "mount", "-o", "remount,ro,bind", STATE)

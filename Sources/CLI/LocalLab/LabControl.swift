@@ -205,12 +205,21 @@ struct LabControl {
         }
         try LabCgroups.remove(parent: folder.cgroupParent)
         // A mistaken --dir must not cost somebody's files.
-        guard folder.exists(folder.settings) || folder.exists(folder.supervisorLog) else {
+        guard folder.exists(folder.settings) else {
             if rmdir(folder.path) != 0, folder.exists(folder.path) { print("\(folder.path) is no lab, and stays") }
             return
         }
-        for part in ["lab.pid", "lab.conf", "ready"] { unlink("\(folder.path)/\(part)") }
-        try Tool.run("rm", "-rf", "--one-file-system", folder.path)
+        for file in [folder.supervisorPID, folder.settings, folder.readyMark] { unlink(file) }
+        guard folder.exists(folder.sharedMark) else {
+            try Tool.run("rm", "-rf", "--one-file-system", folder.path)
+            return
+        }
+        for host in try File.names(in: folder.path).map(folder.node) where folder.exists("\(host)/holder.pid") {
+            try Tool.run("rm", "-rf", "--one-file-system", host)
+        }
+        for file in [folder.supervisorLog, folder.crashes, folder.sharedMark] { unlink(file) }
+        rmdir("\(folder.path)/stage")
+        if rmdir(folder.path) != 0 { print("the other files in \(folder.path) stay") }
     }
 }
 

@@ -40,6 +40,8 @@ struct LabFolder {
     var supervisorPID: String { "\(path)/lab.pid" }
     var readyMark: String { "\(path)/ready" }
     var settings: String { "\(path)/lab.conf" }
+    /// Exists if the folder had files before the lab.
+    var sharedMark: String { "\(path)/lab.shared" }
     /// Crashes of daemons, a line each.
     var crashes: String { "\(path)/crashes" }
 

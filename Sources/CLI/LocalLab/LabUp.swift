@@ -35,6 +35,7 @@ struct LabUp {
     private func start() throws {
         try LabCgroups.remove(parent: folder.cgroupParent)
         try LabFolder.makeFolder(folder.path)
+        if try !File.names(in: folder.path).isEmpty { try LabFolder.write("", to: folder.sharedMark) }
         try LabFolder.write(settings.text, to: folder.settings)
         let control = try startSupervisor()
         try connectToMachine(control)
