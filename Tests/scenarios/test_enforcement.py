@@ -45,7 +45,8 @@ class Task:
         return self.case.swarmctl(*words, node=self.node).stdout.split()[-1] == "works"
 
     def expect_reach(self, other: "Task", wanted: bool, network: str = "ingress") -> None:
-        found = self.succeeds(f"nc -w 1 {other.address(network)} {PRIVATE_PORT} </dev/null")
+        # `-w` limits only the connect. Without `-e`, nc waits for the peer's close, which a new rule may drop.
+        found = self.succeeds(f"nc -w 1 {other.address(network)} {PRIVATE_PORT} -e true")
         self.case.assertEqual(found, wanted, f"{self.name} reaches {other.name} in {network}")
 
 
