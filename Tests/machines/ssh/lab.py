@@ -172,6 +172,9 @@ class Lab:
         process = self.spawn(*arguments, **options)
         try:
             output = process.communicate(stdin, timeout=COMMAND_SECONDS)[0]
+        except subprocess.TimeoutExpired as error:
+            printed = (error.output or b"").decode(errors="replace")
+            raise AssertionError(f"swarmctl {arguments} has not ended after {COMMAND_SECONDS} s:\n{printed}") from None
         finally:
             process.kill()
         if os.environ.get("VERBOSE"):
