@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import CLIENTS, IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, slow, wait_for
+from harness.networks import SlowLossyPath
 
 MANAGER, WORKER = "n1", "n2"
 ROUTES = {"local": WORKER, "relayed": MANAGER}
@@ -359,6 +360,14 @@ class StreamCase(LabCase):
 
         return eventually(running)
 
+    def add_context(self, *rights):
+        """Adds the user and context `ci`, and returns the environment of its client."""
+        added = self.swarmctl("user", "add", "ci", *rights).output
+        invitation = next(word for word in added.split() if word.startswith("SWMINV-"))
+        home = {"HOME": str(self.folder)}
+        eventually(lambda: self.execute(self.lab.swarmctl, "context", "add", "ci", invitation, **home))
+        return home
+
     def play(self, kind, route, client, event):
         return getattr(KINDS[kind](self, kind, route, client), event)()
 
@@ -448,10 +457,7 @@ class Streams(StreamCase):
         self.assertIn("cannot read standard input", result.stderr)
 
     def test_change_of_rights_fails_a_running_exec(self):
-        added = self.swarmctl("user", "add", "ci", "--deploy", self.name).output
-        invitation = next(word for word in added.split() if word.startswith("SWMINV-"))
-        home = {"HOME": str(self.folder)}
-        eventually(lambda: self.execute(self.lab.swarmctl, "context", "add", "ci", invitation, **home))
+        home = self.add_context("--deploy", self.name)
         file = self.write("stack.yml", {"services": {"db": {"image": IMAGE, "command": "sleep 1000"}}})
         deploy = ["stack", "deploy", "--resolve-image=never", "-c", file, self.name]
         self.execute(self.lab.swarmctl, "--context", "ci", *deploy, **home)
@@ -467,6 +473,37 @@ class Streams(StreamCase):
 
 for cell in cells(EVENTS):
     setattr(Streams, "_".join(["test", *cell]).replace(" ", "_"), lambda self, cell=cell: self.play(*cell))
+
+
+class SlowPath(SlowLossyPath):
+    loss_percent = 0
+
+
+class FullSendBuffers(StreamCase):
+    """The output is sent at once, and leaves no room in the node's socket until it is acknowledged."""
+
+    profile = SlowPath()
+    sizes = (4_000, 8_000)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        for node in cls.nodes:
+            cls.bed.on(node, "sh", "-c", "echo 4096 4096 4096 >/proc/sys/net/ipv4/tcp_wmem")
+
+    def test_exit_code_arrives_from_another_node(self):
+        for client, size in itertools.product(CLIENTS, self.sizes):
+            stream = Program(self, "exec", "relayed", client)
+            stream.ends(stream.begin(f"take; head -c {size} ../data; exit 3"), 3, DATA[:size])
+
+    def test_exit_code_arrives_through_a_context(self):
+        home = self.add_context("--admin")
+        box = self.swarmctl("run", "-d", *self.container, "sleep", "1000").text
+        for size, words in itertools.product(self.sizes, (["exec", "-i", box], ["run", "-i", *self.container])):
+            script = f"cat; head -c {size} {self.bed.work}/data; exit 3"
+            command = [self.lab.swarmctl, "--context", "ci", *words, "sh", "-c", script]
+            result = self.execute(*command, input="", must_succeed=False, **home)
+            self.assertEqual((result.status, len(result.stdout)), (3, size), result.stderr)
 
 
 class StreamRestarts(StreamCase):

@@ -120,6 +120,8 @@ public enum EngineLimits {
     /// Timeout for a client to close its side after all output was sent. Closing earlier would let late input cut off
     /// the last output.
     static let lastInputWait = Duration.seconds(10)
+    /// Polling interval for whether the socket of an ended stream has room for TLS's closing alert.
+    static let sendRoomPollInterval = Duration.milliseconds(20)
     /// Polling interval for whether attached clients have read all output of an exited container.
     static let outputPollInterval = Duration.milliseconds(20)
     /// Maximum polls while a client reads nothing: two seconds, as long as Docker waits for a container's streams.

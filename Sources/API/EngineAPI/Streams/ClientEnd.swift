@@ -79,10 +79,10 @@ final class ClientEnd: ChannelDuplexHandler {
     func finish() {
         guard let context else { return }
         state = .ending
+        makeRoom()
         let here = NIOLoopBound(self, eventLoop: eventLoop)
         context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in here.value.close() }
         guard case .ending = state else { return }
-        makeRoom()
         // A client may read only once it has written all its input.
         read()
     }
@@ -97,6 +97,12 @@ final class ClientEnd: ChannelDuplexHandler {
     /// would discard the output that the client has not read yet.
     private func close() {
         guard let context else { return }
+        // TLS drops its `close_notify` if the socket cannot take it, and the client then reports a lost connection.
+        guard context.localAddress?.port == nil || context.hasSendRoom else {
+            let here = NIOLoopBound(self, eventLoop: eventLoop)
+            eventLoop.scheduleTask(in: .init(EngineLimits.sendRoomPollInterval)) { here.value.close() }
+            return
+        }
         state = .sent
         if hasEndedInput { return context.close(promise: nil) }
         context.close(mode: .output, promise: nil)
@@ -183,5 +189,16 @@ final class ClientEnd: ChannelDuplexHandler {
     func noteCut() {
         if case .sent = state { return }
         if context?.channel.isActive == true { onCut() }
+    }
+}
+
+extension ChannelHandlerContext {
+    /// Whether a write to the socket would succeed or fail at once.
+    fileprivate var hasSendRoom: Bool {
+        let hasRoom = try? pipeline.syncOperations.withUnsafeTransportIfAvailable { (socket: NIOBSDSocket.Handle) in
+            var room = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
+            return poll(&room, 1, 0) > 0
+        }
+        return hasRoom ?? true
     }
 }

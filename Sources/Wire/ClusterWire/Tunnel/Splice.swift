@@ -93,18 +93,23 @@ final class Splice: ChannelDuplexHandler {
         let channel = context.channel
         context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in
             channel.eventLoop.scheduleRepeatedTask(initialDelay: .zero, delay: .init(WireLimits.unsentCheck)) { check in
-                guard channel.withSocket(Splice.unsentBytes) ?? 0 == 0 else { return }
+                guard channel.withSocket(Splice.isReadyToClose) ?? true else { return }
                 check.cancel()
                 channel.close(mode: mode, promise: nil)
             }
         }
     }
 
-    /// Zero for a unix socket, whose bytes are with the receiver as soon as they are written.
-    private static func unsentBytes(on socket: Int32) -> Int32 {
+    /// Whether the kernel has sent all bytes, and has room for TLS's `close_notify`. Unacknowledged bytes can fill its
+    /// buffer. The close would then drop the alert, and the peer would take a complete stream for a cut one.
+    ///
+    /// True for a unix socket, whose bytes are with the receiver as soon as they are written.
+    private static func isReadyToClose(_ socket: Int32) -> Bool {
         let request: UInt = 0x894B  // SIOCOUTQNSD
-        var count: Int32 = 0
-        return ioctl(socket, request, &count) == 0 ? count : 0
+        var unsentBytes: Int32 = 0
+        guard ioctl(socket, request, &unsentBytes) == 0 else { return true }
+        var room = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
+        return unsentBytes == 0 && poll(&room, 1, 0) > 0
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
