@@ -174,6 +174,24 @@ class ReplicaVolumes(DataCase):
         self.becomes(lambda: self.places("m"), ["n1", "n1"])
         self.becomes(self.marks, marks)
 
+    def test_replicas_keep_anonymous_volumes_after_an_outage(self) -> None:
+        members = service("/d", node="n2", deploy={"replicas": 2})
+        # Stopping takes longer than a node waits for the handover of a volume.
+        script = f"{MARK}; trap 'sleep 12; hostname >>/d/ended; exit' TERM; sleep 1d & wait"
+        members |= {"command": ["sh", "-c", script], "stop_grace_period": "30s"}
+        self.deploy({"services": {"m": members}})
+        marks, name = eventually(self.marks), f"{self.name}_m"
+        self.bed.control("partition", "n2")
+        try:
+            self.becomes(lambda: self.tasks(name), [])
+        finally:
+            self.bed.control("heal")
+        self.becomes(lambda: len(self.tasks(name)), 2)
+        self.assertEqual(self.marks(), marks)
+        self.assertEqual([self.read(f"m.{slot}", "/d/ended") for slot in (1, 2)], marks)
+        tasks = self.bed.get("/tasks", filters={"service": [name]})
+        self.assertNotIn("failed", [task["Status"]["State"] for task in tasks])
+
     @slow
     def test_a_cache_does_not_wait(self) -> None:
         self.begin(**{"x-sticky": False})

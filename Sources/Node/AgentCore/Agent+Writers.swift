@@ -8,6 +8,9 @@ extension Agent {
     func statusAwaitingWriter(_ record: TaskRecord) -> TaskStatus? {
         if isMutant("SECOND_WRITER"), record.phase == .prepared { return nil }
         let task = record.task
+        if record.sharesSlotVolume, let former = stoppingPredecessor(of: task) {
+            return record.status(awaiting: former, at: "its anonymous volume")
+        }
         if task.spec.container.mounts.isEmpty, task.volumeBindings.isEmpty { return nil }
         let rivals = records.values.filter { ($0.isRunning || $0.phase == .starting) && $0.isRival(of: task) }
         for other in rivals.sorted(by: { $0.task.id < $1.task.id }) {
@@ -18,9 +21,7 @@ extension Agent {
             let shared = task.spec.stores(sharedWith: other.task.spec).map(\.own.source) + bound
             guard let name = shared.first(where: { task.slot == other.task.slot || !$0.contains(".Task.Slot") })
             else { continue }
-            var status = record.status
-            (status.error, status.statedCause) = ("", nil)
-            status.message = "waiting for task \(other.task.name) to stop writing to \(name)"
+            var status = record.status(awaiting: other.task, at: name)
             guard other.isWantedRunning else { return status }
             let service = other.task.serviceName
             // A command's job cannot be updated.
@@ -39,6 +40,27 @@ extension Agent {
         return nil
     }
 
+    /// The task as the node prepares it. Next to a predecessor that is still stopping, it is prepared like the successor
+    /// in a `stop-first` update, and so inherits the slot's anonymous volumes. The managers do not wait for the tasks
+    /// of a node that was down.
+    func asPrepared(_ task: ClusterTask) -> ClusterTask {
+        guard !isMutant("STOPPING_PREDECESSOR_IGNORED"), task.desiredState == .running, task.handsOnVolumes,
+            stoppingPredecessor(of: task) != nil
+        else { return task }
+        var successor = task
+        successor.desiredState = .ready
+        return successor
+    }
+
+    /// A task of the same slot that is no longer wanted, but has not ended yet.
+    private func stoppingPredecessor(of task: ClusterTask) -> ClusterTask? {
+        // Records are large, so they are not copied.
+        let all = records.values
+        return all.indices.lazy.filter { all[$0].task.serviceID == task.serviceID && all[$0].task.slot == task.slot }
+            .filter { !all[$0].isWantedRunning && all[$0].phase != .ended && all[$0].phase != .removing }
+            .map { all[$0].task }.min { $0.id < $1.id }
+    }
+
     /// Looks again at the tasks that wait for a writer, after another task has changed.
     mutating func reconcileWaitingWriters(now: Instant, wallClock: Timestamp) -> [Directive] {
         exchange(&waitingWriters, with: []).sorted().filter { records[$0]?.phase == .prepared }
@@ -47,6 +69,13 @@ extension Agent {
 }
 
 extension TaskRecord {
+    fileprivate func status(awaiting writer: ClusterTask, at volume: String) -> TaskStatus {
+        var waiting = status
+        (waiting.error, waiting.statedCause) = ("", nil)
+        waiting.message = "waiting for task \(writer.name) to stop writing to \(volume)"
+        return waiting
+    }
+
     fileprivate func isRival(of new: ClusterTask) -> Bool {
         // The managers cannot name a task that they do not know, as after a restore of the cluster. It is stopping.
         if isForgotten, new.rivals.contains(new.serviceID) { return true }

@@ -308,13 +308,15 @@ public struct Agent: Sendable {
     ///   - hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.
     ///   - logDriver: the effective driver; nil keeps the service's.
     ///   - cause: why the preparation failed, if it did.
+    ///   - sharesSlotVolume: the container has inherited an anonymous volume that another task still has.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
         hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, subject: String = "",
-        imagePorts: Set<UInt16> = [], now: Instant, wallClock: Timestamp
+        imagePorts: Set<UInt16> = [], sharesSlotVolume: Bool = false, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .preparing else { return [] }
         records[id]?.imagePorts = imagePorts
+        records[id]?.sharesSlotVolume = sharesSlotVolume
         if let imageHealthcheck {
             records[id]?.healthcheck = (record.healthcheck ?? Healthcheck(test: [])).completed(by: imageHealthcheck)
         }
@@ -531,7 +533,7 @@ extension Agent {
             let status = TaskStatus(state: .preparing, timestamp: wallClock, message: "preparing")
             return move(id, to: .preparing, status) + [
                 .prepare(
-                    record.task, container.secrets.compactMap { secrets[$0.id] },
+                    asPrepared(record.task), container.secrets.compactMap { secrets[$0.id] },
                     container.configs.compactMap { configs[$0.id] })
             ]
         case (.prepared, true):

@@ -32,6 +32,8 @@ public struct TaskRecord: Hashable, Sendable {
     public var probeHost: String?
     /// The TCP ports that the image exposes. Not saved: a restarted daemon prepares an unstarted task again.
     var imagePorts: Set<UInt16> = []
+    /// The container has inherited an anonymous volume that another task of its slot still had. Not saved either.
+    var sharesSlotVolume = false
 
     public init(task: ClusterTask, phase: Phase, status: TaskStatus, isForgotten: Bool = false) {
         healthcheck = task.spec.container.healthcheck

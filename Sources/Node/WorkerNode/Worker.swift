@@ -592,8 +592,8 @@ public actor Worker {
             agent.onPrepared(
                 id, result.map(\.status).mapError(\.failure), imageHealthcheck: prepared?.imageHealthcheck,
                 hasEmptyStorage: prepared?.hasEmptyStorage == true, logDriver: prepared?.logDriver, cause: result.cause,
-                subject: result.subject, imagePorts: prepared?.imagePorts ?? [], now: Clock.now,
-                wallClock: Clock.wallTime))
+                subject: result.subject, imagePorts: prepared?.imagePorts ?? [],
+                sharesSlotVolume: prepared?.sharesSlotVolume == true, now: Clock.now, wallClock: Clock.wallTime))
     }
 
     private func start(_ id: TaskID) {

@@ -237,7 +237,8 @@ public final class ContainerTasks: Sendable {
         return PreparedContainer(
             status: status, imageHealthcheck: image.config.healthcheck.map(Healthcheck.init),
             hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver,
-            imagePorts: ExposedPorts.tcp(among: image.config.exposedPorts))
+            imagePorts: ExposedPorts.tcp(among: image.config.exposedPorts),
+            sharesSlotVolume: volumes.sharesSlotVolume(id))
     }
 
     /// The task's container, in any state; nil unless this run of the daemon created it or found it running.
@@ -439,6 +440,8 @@ struct PreparedContainer {
     /// The effective log driver, with the node's defaults applied.
     var logDriver: LogDriver?
     var imagePorts: Set<UInt16>
+    /// It has inherited an anonymous volume that another task still has.
+    var sharesSlotVolume: Bool
 }
 
 extension Healthcheck {

@@ -67,6 +67,13 @@ extension NodeVolumes {
         }
     }
 
+    /// Whether another task may write to one of the container's anonymous volumes.
+    func sharesSlotVolume(_ container: String) -> Bool {
+        (claims[container]?.claims ?? []).contains {
+            $0.isAnonymous && claims.writer(of: $0.volume, besides: container) != nil
+        }
+    }
+
     /// Waits until no other task writes to the container's anonymous volumes. Call before the start: the container may
     /// have been created while its predecessor ran.
     ///

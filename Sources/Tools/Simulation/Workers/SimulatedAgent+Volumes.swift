@@ -43,6 +43,11 @@ extension SimulatedAgent {
         }
     }
 
+    func sharesSlotVolume(_ task: TaskID) -> Bool {
+        volumes.claims[task]?.names.contains { volumes.folders[$0]?.isAnonymous == true && isUsed($0, besides: task) }
+            ?? false
+    }
+
     /// Lets each running container write once to all its volumes, whether or not the daemon is running.
     func writeToVolumes() {
         volumes.claims = volumes.claims.filter { containers[$0.key] != nil }

@@ -390,7 +390,8 @@ extension SimulatedAgent {
     func createContainer(of task: ClusterTask) {
         containers[task.id] = Container(state: .created)
         let status = ContainerStatus(containerID: "\(task.id)")
-        act { $0.onPrepared(task.id, .success(status), now: now, wallClock: wallClock) }
+        let isShared = sharesSlotVolume(task.id)
+        act { $0.onPrepared(task.id, .success(status), sharesSlotVolume: isShared, now: now, wallClock: wallClock) }
     }
 
     func started(_ id: TaskID) {

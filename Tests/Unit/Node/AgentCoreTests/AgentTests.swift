@@ -93,6 +93,23 @@ import Testing
         #expect(next.contains(.start(new.id)))
     }
 
+    @Test(arguments: [true, false], [true, false])
+    mutating func onlyAnHeirWaitsForAStoppingPredecessor(isStopping: Bool, hasVolume: Bool) {
+        var old = task()
+        let new = task { ($0.serviceID, $0.handsOnVolumes) = (old.serviceID, true) }
+        run(old)
+        if isStopping { old.desiredState = .shutdown }
+        var prepared = new
+        if isStopping { prepared.desiredState = .ready }
+        let accepted = assign([.task(new), .task(old)])
+        #expect(accepted.contains(.prepare(prepared, [], [])))
+        let isHeir = isStopping && hasVolume
+        let early = agent.onPrepared(
+            new.id, .success(container), sharesSlotVolume: isHeir, now: start, wallClock: clock)
+        let late = agent.onExited(old.id, ContainerExit(code: 0, finishedAt: clock), now: start, wallClock: clock)
+        #expect(early.contains(.start(new.id)) == !isHeir && late.contains(.start(new.id)) == isHeir)
+    }
+
     @Test mutating func readersAndAllowedWritersStart() {
         let old = writer()
         var (reader, second) = (writer(readOnly: true), writer())
