@@ -8,8 +8,8 @@ extension Agent {
     func statusAwaitingWriter(_ record: TaskRecord) -> TaskStatus? {
         if isMutant("SECOND_WRITER"), record.phase == .prepared { return nil }
         let task = record.task
-        if record.sharesSlotVolume, let former = stoppingPredecessor(of: task) {
-            return record.status(awaiting: former, at: "its anonymous volume")
+        if record.sharesSlotVolume, let former = otherTasks(inSlotOf: task).first(where: { !$0.isWantedRunning }) {
+            return record.status(awaiting: former.task, at: "its anonymous volume")
         }
         if task.spec.container.mounts.isEmpty, task.volumeBindings.isEmpty { return nil }
         let rivals = records.values.filter { ($0.isRunning || $0.phase == .starting) && $0.isRival(of: task) }
@@ -40,25 +40,27 @@ extension Agent {
         return nil
     }
 
-    /// The task as the node prepares it. Next to a predecessor that is still stopping, it is prepared like the successor
-    /// in a `stop-first` update, and so inherits the slot's anonymous volumes. The managers do not wait for the tasks
-    /// of a node that was down.
+    /// The task as the node prepares it. If all other tasks of its slot are stopping, it is prepared like the successor
+    /// in a `stop-first` update, and so inherits their anonymous volumes. The managers do not wait for the tasks of a
+    /// node that was down.
     func asPrepared(_ task: ClusterTask) -> ClusterTask {
-        guard !isMutant("STOPPING_PREDECESSOR_IGNORED"), task.desiredState == .running, task.handsOnVolumes,
-            stoppingPredecessor(of: task) != nil
-        else { return task }
+        guard !isMutant("STOPPING_PREDECESSOR_IGNORED"), task.desiredState == .running, task.handsOnVolumes else {
+            return task
+        }
+        let others = otherTasks(inSlotOf: task)
+        if others.isEmpty || others.contains(where: \.isWantedRunning) { return task }
         var successor = task
         successor.desiredState = .ready
         return successor
     }
 
-    /// A task of the same slot that is no longer wanted, but has not ended yet.
-    private func stoppingPredecessor(of task: ClusterTask) -> ClusterTask? {
-        // Records are large, so they are not copied.
+    /// The slot's other tasks that have not ended, sorted by id.
+    private func otherTasks(inSlotOf task: ClusterTask) -> [TaskRecord] {
+        // Records are large, so only the matches are copied.
         let all = records.values
-        return all.indices.lazy.filter { all[$0].task.serviceID == task.serviceID && all[$0].task.slot == task.slot }
-            .filter { !all[$0].isWantedRunning && all[$0].phase != .ended && all[$0].phase != .removing }
-            .map { all[$0].task }.min { $0.id < $1.id }
+        return all.indices.filter { all[$0].task.serviceID == task.serviceID && all[$0].task.slot == task.slot }
+            .map { all[$0] }.filter { $0.task.id != task.id && $0.phase != .ended && $0.phase != .removing }
+            .sorted { $0.task.id < $1.task.id }
     }
 
     /// Looks again at the tasks that wait for a writer, after another task has changed.

@@ -110,6 +110,16 @@ import Testing
         #expect(early.contains(.start(new.id)) == !isHeir && late.contains(.start(new.id)) == isHeir)
     }
 
+    @Test mutating func aTaskInheritsNothingWhileAnotherOfItsSlotKeepsRunning() {
+        var first = task()
+        let second = task { $0.serviceID = first.serviceID }
+        let third = task { ($0.serviceID, $0.handsOnVolumes) = (first.serviceID, true) }
+        for task in [first, second] { run(task) }
+        first.desiredState = .shutdown
+        let accepted = assign([.task(first), .task(third)])
+        #expect(accepted.contains(.prepare(third, [], [])))
+    }
+
     @Test mutating func readersAndAllowedWritersStart() {
         let old = writer()
         var (reader, second) = (writer(readOnly: true), writer())
