@@ -480,10 +480,10 @@ class SlowPath(SlowLossyPath):
 
 
 class FullSendBuffers(StreamCase):
-    """The output is sent at once, and leaves no room in the node's socket until it is acknowledged."""
+    """When a program exits, its output fills the node's socket: unacknowledged, or with more of it waiting."""
 
     profile = SlowPath()
-    sizes = (4_000, 8_000)
+    sizes = (8_000, 60_000)
 
     @classmethod
     def setUpClass(cls):

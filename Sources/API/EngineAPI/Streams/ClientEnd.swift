@@ -81,8 +81,10 @@ final class ClientEnd: ChannelDuplexHandler {
         state = .ending
         makeRoom()
         let here = NIOLoopBound(self, eventLoop: eventLoop)
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in here.value.close() }
-        guard case .ending = state else { return }
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in
+            // This may run inside the channel's flush, which would only queue TLS's `close_notify`.
+            here.eventLoop.execute { here.value.close() }
+        }
         // A client may read only once it has written all its input.
         read()
     }
@@ -97,7 +99,7 @@ final class ClientEnd: ChannelDuplexHandler {
     /// would discard the output that the client has not read yet.
     private func close() {
         guard let context else { return }
-        // TLS drops its `close_notify` if the socket cannot take it, and the client then reports a lost connection.
+        // Closing drops a `close_notify` that is still queued, and the client then reports a lost connection.
         guard context.localAddress?.port == nil || context.hasSendRoom else {
             let here = NIOLoopBound(self, eventLoop: eventLoop)
             eventLoop.scheduleTask(in: .init(EngineLimits.sendRoomPollInterval)) { here.value.close() }
