@@ -34,7 +34,7 @@ public struct Agent: Sendable {
     private static let unhealthy = "unhealthy container"
     /// The message of a task whose program does not run yet.
     static let startingMessage = "starting"
-    private static let uncheckedMessage = "waiting for the first healthy check"
+    static let uncheckedMessage = "waiting for the first healthy check"
 
     /// The node's address, at which visitors may reach published ports. Without one, no task gets a ``VisitorCheck``.
     public var machineHost: String?
@@ -45,8 +45,8 @@ public struct Agent: Sendable {
     /// Monitors of the running tasks that have a readiness probe.
     var readiness: [TaskID: ReadinessMonitor] = [:]
     /// Monitors of the running tasks that clients can reach.
-    private(set) var ports: [TaskID: PortMonitor] = [:]
-    private var serving = ServingTasks()
+    var ports: [TaskID: PortMonitor] = [:]
+    private(set) var serving = ServingTasks()
     /// Containers that could not be stopped or removed.
     private var failures: [TaskID: Backoff] = [:]
     /// When contact with the managers was lost; nil while there is contact.
@@ -55,7 +55,7 @@ public struct Agent: Sendable {
     /// Stopping tasks whose grace period was cut short.
     private(set) var killed: Set<TaskID> = []
     /// Buffers the parts of a complete assignment set until the last one arrives.
-    private var incoming: [AssignmentItem]?
+    private(set) var incoming: [AssignmentItem]?
     /// The prepared tasks that wait for another writer of their volumes.
     var waitingWriters: Set<TaskID> = []
     /// The tasks in each task's network namespace.
@@ -594,7 +594,7 @@ extension Agent {
     }
 
     /// Whether DNS and published ports route to the task, according to the managers.
-    private func isLed(to task: ClusterTask) -> Bool {
+    func isLed(to task: ClusterTask) -> Bool {
         task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.value.isServing == true }
     }
 
@@ -634,124 +634,6 @@ extension Agent {
         let owner = record.task.ownerTask.flatMap { records[$0] }
         ports[record.task.id] = PortMonitor(
             record, owner: owner, traits: traits(of: record.task), machine: machineHost, now: now)
-    }
-}
-
-/// Decides whether a running task takes clients, from its checks and its ports.
-extension Agent {
-    /// - Parameters:
-    ///   - open: the TCP ports at which clients reach the task; nil if they could not be read.
-    ///   - local: its other listening ports, each with its address.
-    public mutating func onPorts(
-        _ id: TaskID, _ open: Set<UInt16>?, local: [UInt16: String] = [:], now: Instant, wallClock: Timestamp
-    ) -> [Directive] {
-        guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
-        ports[id]?.onScan(open, local: local, now: now)
-        if sidecarIDs[id] != nil, case let otherServes = serving.hasOther(than: record.task) {
-            ports[id]?.followSidecars(otherServes: otherServes)
-        }
-        var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
-        let isEarly = ports[id]?.mayPostponeVisit(now: now) == true && hasStartingDependency(record.task)
-        if !isEarly, let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
-        return directives + nextScan(of: id, now: now)
-    }
-
-    private func nextScan(of id: TaskID, now: Instant) -> [Directive] {
-        guard let delay = ports[id]?.scanDelay(among: ports.count, now: now) else { return [] }
-        return [.scanPorts(id, after: sidecarIDs[id] == nil ? delay : min(delay, AgentLimits.sidecarPortScanInterval))]
-    }
-
-    /// Whether another task takes the clients of one that stops, so that none of them waits for its end.
-    public func isRelieved(_ id: TaskID) -> Bool {
-        records[records[id]?.task.ownerTask ?? id].map { !isLed(to: $0.task) && serving.hasOther(than: $0.task) }
-            ?? false
-    }
-
-    /// Handles the result of a running task's readiness probe, or of the request for its first answer.
-    ///
-    /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
-    public mutating func onReadinessAnswer(
-        _ id: TaskID, _ answer: String?, httpStatus: UInt16? = nil, now: Instant, wallClock: Timestamp
-    ) -> [Directive] {
-        onProbed(id, ProbeAnswer(fault: answer, httpStatus: httpStatus), now: now, wallClock: wallClock)
-    }
-
-    /// Handles the result of a probe that has followed its ``ProbePlan``.
-    public mutating func onProbed(_ id: TaskID, _ answer: ProbeAnswer, now: Instant, wallClock: Timestamp)
-        -> [Directive]
-    {
-        guard let record = records[id], record.phase == .running,
-            readiness[id] != nil || ports[id]?.firstAnswer != nil || ports[id]?.visitors != nil
-        else { return [] }
-        ports[id]?.visitors?.onAnswer(answer, now: now)
-        ports[id]?.firstAnswer?.onAnswer(answer, of: record.task, now: now)
-        readiness[id]?.onAnswer(answer.fault, httpStatus: answer.httpStatus, now: now)
-        if answer.fault == nil { records[id]?.probeHost = answer.host }
-        var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
-        if let probe = ports[id]?.dueVisit(now: now) { directives.append(.ask(id, probe)) }
-        return directives
-    }
-
-    private mutating func rejudge(_ status: TaskStatus, of id: TaskID, now: Instant, wallClock: Timestamp)
-        -> [Directive]
-    {
-        var status = judged(status, of: id, now: now)
-        guard let before = records[id]?.status, status != before else { return [] }
-        let isReady = status.container?.isReady == true
-        let changesReadiness = isReady != (before.container?.isReady == true)
-        // A changed reason or port alone is not a state change.
-        if changesReadiness || status.isServing != before.isServing { status.timestamp = wallClock }
-        return move(id, to: .running, status) + (changesReadiness ? [.admit(id, isReady)] : [])
-    }
-
-    /// Adds readiness and ports to a running task's status.
-    private mutating func judged(_ status: TaskStatus, of id: TaskID, now: Instant) -> TaskStatus {
-        guard let record = records[id], let hasPassed = ports[id]?.hasPassed else {
-            return withReadiness(status, of: id)
-        }
-        var status = status
-        if status.cause == .portUnopened { status.cause = nil }
-        if status.statedCause == Cause(TaskCause.portUnused) {
-            status.cause = nil
-            status.message = status.container?.health == .starting ? Agent.uncheckedMessage : "started"
-        }
-        if !hasPassed, status.container?.health != .starting {
-            // Undo the last verdict on the ports.
-            (status.state, status.isServing, status.message, status.error) = (.running, true, "started", "")
-            status.cause = nil
-        }
-        status = withReadiness(status, of: id)
-        // A restarted daemon knows no other tasks before its first assignments, and leaves the clients where they are.
-        let isUninformed = httpOrders == nil && (aloneSince != nil || incoming != nil)
-        let otherServes = isUninformed ? !record.status.isServing : serving.hasOther(than: record.task)
-        return ports[id]?.judged(status, of: record, otherServes: otherServes, now: now) ?? status
-    }
-
-    /// The task serves only after passing its health check, if it has one.
-    private func withReadiness(_ status: TaskStatus, of id: TaskID) -> TaskStatus {
-        guard let monitor = readiness[id] else { return status }
-        var status = status
-        status.container?.isReady = monitor.isReady
-        guard status.state == .running else { return status }
-        status.isServing = monitor.isReady
-        if monitor.isUnavailable == false {
-            status.cause = .wrongAnswer
-        } else if status.cause == .wrongAnswer {
-            status.cause = nil
-        }
-        status.message = monitor.isReady ? "started" : "running, not ready"
-        if monitor.isReady || monitor.fault.isEmpty {
-            status.error = monitor.isReady ? "" : "not ready yet"
-        } else {
-            status.setError("not ready", quoting: ": \(monitor.fault)")
-        }
-        return status
-    }
-
-    private mutating func monitorReadiness(of record: TaskRecord, now: Instant) {
-        readiness[record.task.id] = record.task.spec.container.readiness.map {
-            ReadinessMonitor($0, isReady: record.status.container?.isReady ?? false, now: now)
-        }
     }
 }
 
