@@ -146,6 +146,19 @@ class Guards(GuardCase):
         self.rename_protected("swarmctl", labels={"swarm.standby": "1h"})
 
     @slow
+    def test_rolled_back_rename_offers_no_empty_volume(self) -> None:
+        self.deploy(self.file(1, **STICKY))
+        self.await_data()
+        renamed, offer = self.file(2, **STICKY), "TO CONTINUE WITH IT"
+        undone = self.deploy(renamed, "--on-failure", "rollback", must_succeed=False).stderr
+        self.assertIn("The stack was rolled back", undone)
+        self.assertNotIn(offer, undone + self.swarmctl("stack", "status", self.name, must_succeed=False).output)
+        self.assertIn("without --on-failure", undone)
+        self.assertIn(offer, self.deploy(renamed, must_succeed=False).stderr)
+        self.swarmctl("volume", "use", f"{self.web}.1", f"{self.name}_1")
+        self.becomes(self.log, ["1", "2"])
+
+    @slow
     def test_protected_volume_starts_empty_if_asked(self) -> None:
         self.deploy(self.file(1, **STICKY))
         self.await_data()

@@ -55,7 +55,7 @@ struct ClientEnding {
             }
         }
         if [.restoring, .rolledBack].contains(outcome) || partial != nil {
-            failure.message = Ending.undone(failure.message)
+            failure.message = failure.messageAfterRollback
         }
         if let partial {
             failure.message +=

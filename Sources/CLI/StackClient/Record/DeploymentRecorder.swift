@@ -287,7 +287,7 @@ package final class DeploymentRecorder: CommandRecord {
         }
         state.withLock { state in
             (state.draft.phase, state.draft.cause) = (.rollingBack, Cause(failure.deploymentCause))
-            state.draft.message = Self.masked(DeploymentMachine.Ending.undone(failure.message), state.secrets)
+            state.draft.message = Self.masked(failure.messageAfterRollback, state.secrets)
         }
         mark(.rollback, "", .running)
     }

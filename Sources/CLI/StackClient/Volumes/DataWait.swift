@@ -1,3 +1,5 @@
+import ClusterModel
+import Deploying
 package import DockerSchema
 package import SwarmClient
 
@@ -20,10 +22,22 @@ package struct DataWait {
         let waiting = overdue(among: tasks, at: .now)
         if waiting.isEmpty { return nil }
         let reasons = waiting.map { "\($0.place): \(TerminalText.line($0.Status.Err ?? ""))" }.sorted()
-        let lines = reasons + (await engine.offerLines(for: waiting))
-        var failure = CommandFailure(lines.joined(separator: "\n"), status: .notReached)
+        let offer = await engine.offerLines(for: waiting)
+        var failure = CommandFailure((reasons + offer).joined(separator: "\n"), status: .notReached)
         failure.awaitsChoice = true
+        if !offer.isEmpty, waiting.contains(where: { $0.Status.cause == .volumeRenamed }) {
+            failure.offerAfterRename = offer.joined(separator: "\n")
+        }
         return failure
+    }
+}
+
+extension CommandFailure {
+    /// The message for a deployment that is rolled back. That undoes a rename, so the offered commands would act on the
+    /// running task, and `--empty` would take its data away.
+    var messageAfterRollback: String {
+        let advice = "To choose its data, run `stack deploy` without --on-failure, which leaves the new task waiting."
+        return DeploymentMachine.Ending.undone(offerAfterRename.map { message.replacing($0, with: advice) } ?? message)
     }
 }
 
