@@ -83,10 +83,15 @@ extension NodeVolumes {
         for claim in claims[container]?.claims ?? [] where claim.isAnonymous {
             while let other = claims.writer(of: claim.volume, besides: container) {
                 guard Clock.now < end else {
+                    let remedy =
+                        other.serviceName.flatMap { $0 == claims[container]?.user.serviceName ? nil : $0 }
+                        .map { "if this service replaces \($0), run `swarmctl service rm \($0)`" }
+                        ?? "stop it first, or give the service the label \(SlotHomes.label)=false, with which each task "
+                        + "gets an empty volume"
                     throw Failure(
                         .failedPrecondition,
-                        "\(other.name) still writes to the volume for \(claim.target), and two tasks must not: stop it first, or give the "
-                            + "service the label \(SlotHomes.label)=false, with which each task gets an empty volume")
+                        "\(other.name) still writes to the volume for \(claim.target), and two tasks must not: \(remedy)"
+                    )
                 }
                 try await Clock.sleep(for: VolumeLimits.handoverInterval)
             }
@@ -150,4 +155,9 @@ extension NodeVolumes {
             } catch { log.error("the volume \(name), which no task wants any more: \(error)") }
         }
     }
+}
+
+extension VolumeUser {
+    /// A task's name is `SERVICE.SLOT.ID`.
+    fileprivate var serviceName: Substring? { kind == .task ? name.prefix { $0 != "." } : nil }
 }

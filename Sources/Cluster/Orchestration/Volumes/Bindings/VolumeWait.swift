@@ -66,7 +66,7 @@ public struct VolumeWait: Hashable, Sendable {
                 + choose + ", and `swarmctl node rm` gives a node up"
         case .renamed(let name):
             "its data is in the volume \(volume), not in \(name); \(use) \(volume)` carries it over"
-        case .serviceRenamed: "a removed service with its image has left data; \(use) \(volume)` carries it over"
+        case .serviceRenamed: "a former service with its image has left data; \(use) \(volume)` carries it over"
         }
     }
 }
