@@ -39,9 +39,12 @@ struct DataLosses {
         let unbound = tables.tasks(of: service.id).filter { !$0.isActive && $0.volumeBindings.isEmpty }
         for task in unbound.sorted(by: { $0.id < $1.id }) {
             let own = bindings.filter { $0.slot == task.slot }
+            let running = tables.tasks(in: TaskSlot(of: task)).filter { $0.isActive && $0.status.state == .running }
             guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), own.allSatisfy({ $0.identity.generation == 0 }),
-                tables.tasks(in: TaskSlot(of: task)).contains(where: { $0.isActive && $0.status.state == .running })
+                !running.isEmpty
             else { continue }
+            // Replicas that are scaled down have no bindings yet. Their nodes have handed the volumes on.
+            if own.isEmpty, running.contains(where: { $0.nodeID == node.id }) { continue }
             for left in tables.volumeNames(of: task, on: node).compactMap({ tables.ownVolume($0, on: node.id) })
             where left.isAnonymous && left.hasData && !own.contains(where: { $0.identity == left.identity }) {
                 note(left.volume.name, of: task.slot, on: node.id, since: task.meta.createdAt)
