@@ -1,5 +1,6 @@
 """Replicas keep their own volumes, and the services of a compose file see each other's files on several nodes."""
 
+import re
 from typing import Any
 
 from harness import IMAGE, LabCase, Result, eventually, slow
@@ -223,3 +224,51 @@ class ReplicaVolumes(DataCase):
             self.swarmctl("volume", "restore", f"n2/{volume}", "--from", repository)
         self.up()
         self.becomes(self.marks, marks)
+
+
+class AnonymousVolumes(DataCase):
+    """Nodes report an anonymous volume only once it is written, which may be after the next task has got its node."""
+
+    budget_seconds = 60
+
+    def availability(self, node: str, state: str) -> None:
+        self.swarmctl("node", "update", f"--availability={state}", node)
+
+    def begin_on_the_fuller_node(self, replicas: int) -> list[str]:
+        """Returns the host names, which the tasks write when they stop."""
+        script = "trap 'hostname >>/d/ended; exit' TERM; sleep 1d & wait"
+        member = service("/d", deploy={"replicas": replicas}) | {"command": ["sh", "-c", script]}
+        self.addCleanup(self.availability, "n1", "active")
+        self.availability("n1", "pause")
+        self.deploy({"services": {"m": member, "filler": service(deploy={"replicas": 3})}})
+        self.availability("n1", "active")
+        return [self.read(f"m.{slot + 1}", "/etc/hostname") for slot in range(replicas)]
+
+    def update_after_first_write(self, replicas: int) -> None:
+        names = self.begin_on_the_fuller_node(replicas)
+        self.swarmctl("service", "update", "--force", f"{self.name}_m")
+        self.assertEqual([self.read(f"m.{slot + 1}", "/d/ended") for slot in range(replicas)], names)
+
+    def test_an_update_keeps_what_a_task_first_writes_when_it_stops(self) -> None:
+        self.update_after_first_write(replicas=1)
+
+    def test_replicas_keep_it_too_and_scaling_reports_no_loss(self) -> None:
+        self.update_after_first_write(replicas=2)
+        for replicas in (1, 2):
+            scaled = self.swarmctl("service", "scale", f"{self.name}_m={replicas}")
+            self.assertNotIn("has gone on without", scaled.output)
+
+    @slow
+    def test_a_renamed_service_names_the_former_one_that_still_writes(self) -> None:
+        def file(key: str) -> dict[str, Any]:
+            return {"x-swarm-edition": 2027, "services": {key: service("/d", script=MARK)}}
+
+        self.deploy(file("db"))
+        mark = eventually(lambda: self.read("db.1", "/d/mark"))
+        self.becomes(lambda: f"{self.name}_db" in self.swarmctl("volume", "ls", "--cluster").text, True)
+        refused = self.deploy(file("store"), "--prune", must_succeed=False).stderr
+        self.swarmctl(*re.findall("`swarmctl (volume use [^`]+)`", refused)[-1].split(), "--detach")
+        listing = ("service", "ps", "--no-trunc", f"{self.name}_store")
+        self.becomes(lambda: f"`swarmctl service rm {self.name}_db`" in self.swarmctl(*listing).text, True)
+        self.swarmctl("service", "rm", f"{self.name}_db")
+        self.becomes(lambda: self.read("store.1", "/d/mark"), mark)

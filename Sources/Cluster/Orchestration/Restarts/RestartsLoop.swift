@@ -35,7 +35,7 @@ public struct RestartsLoop: CachingLoop {
                 if task.status.state.isTerminal {
                     replace(task, in: slot, service, tables, now, &random, &batch)
                 } else if task.desiredState == .ready || task.awaitsPredecessor {
-                    start(task, in: slot, tables, now, &batch)
+                    start(task, in: slot, service, tables, now, &random, &batch)
                 }
             }
             if batch.count != before { agenda.repeatNextRun(key) }
@@ -87,8 +87,8 @@ public struct RestartsLoop: CachingLoop {
     }
 
     private mutating func start(
-        _ task: ClusterTask, in slot: [ClusterTask], _ tables: ClusterTables, _ now: Timestamp,
-        _ batch: inout ChangeBatch
+        _ task: ClusterTask, in slot: [ClusterTask], _ service: Service, _ tables: ClusterTables, _ now: Timestamp,
+        _ random: inout SeededRandom, _ batch: inout ChangeBatch
     ) {
         if task.awaitsPredecessor {
             // Wait until `UpdatesLoop` or `NodesLoop` has stopped the old task, or the task that a restart put in its
@@ -121,9 +121,14 @@ public struct RestartsLoop: CachingLoop {
         // An ended task is either restarted or relieved by a prepared one. Both retire it, so only one can happen.
         let relieved = slot.filter {
             task.awaitsPredecessor && $0.isActive && $0.status.state.isTerminal && task.mayTakeOver(from: $0)
+        }.map { Change.update($0.desiring(.shutdown)) }
+        if let home = tables.homeOfLateWrite(missedBy: task, in: slot, now: now) {
+            var successor = TaskFactory.successor(
+                of: task, service, on: tables.nodes[home], desired: .ready, now: now, random: &random)
+            successor.preferredNode = home
+            return batch.add([.update(task.dropped), .create(.task(successor))] + relieved)
         }
         let stripped = task.networks.contains(where: \.isInherited) ? task.takingAddresses(from: slot) : []
-        batch.add(
-            stripped + [Change.update(task.desiring(.running))] + relieved.map { .update($0.desiring(.shutdown)) })
+        batch.add(stripped + [Change.update(task.desiring(.running))] + relieved)
     }
 }
