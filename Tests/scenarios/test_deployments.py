@@ -164,10 +164,11 @@ class WithoutClient(DeploymentCase):
 
     def abandon(self, web: dict, *words: object, **sections: dict) -> int:
         """Kills the client before `web` is written, and returns the status of `stack wait`."""
-        hook = ["sh", "-c", "echo >>/test/runs; until [ -e /test/go ]; do sleep 0.2; done"]
-        first = service(2, volumes=[f"{self.folder}:/test"]) | {"x-pre-deploy": hook}
+        hook = ["sh", "-c", "until [ -e /test/go ]; do sleep 0.2; done"]
+        # A rollback would let a new service with writable data run on for its start period.
+        first = service(2, volumes=[f"{self.folder}:/test:ro"]) | {"x-pre-deploy": hook}
         client = self.begin({"api": first, "web": web}, *words, **sections)
-        self.becomes((self.folder / "runs").exists, True)
+        self.becomes(lambda: "api_pre-deploy" in self.versions(), True)
         client.kill()
         self.end_hook()
         return self.swarmctl("stack", "wait", self.name, must_succeed=False).status
@@ -279,7 +280,7 @@ class Commits(DeploymentCase):
             self.becomes(lambda name=name: len(self.tasks(f"{self.name}_{name}")), 2)
 
     @slow
-    def test_removed_env_file_holds_the_commit_and_fails_the_wait(self) -> None:
+    def test_misspelt_variable_fails_the_wait_and_a_removed_env_file_only_warns(self) -> None:
         self.repository = Repository(self.forge.folder / self.name)
         hook = {"x-pre-deploy": {"command": "true", "environment": {"URL": "u:${PW}@db"}}}
         services = {"web": service("${PW:-changeme}") | hook, "db": service(1, profiles=["prod"])}
@@ -288,14 +289,21 @@ class Commits(DeploymentCase):
         self.repository.commit(files | {".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"})
         self.swarmctl("git", "follow", self.name, self.forge.url(self.name), "--interval=1h")
         self.swarmctl("stack", "wait", self.name)
-        self.repository.git("rm", ".env", "web.env")
-        self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
+        self.repository.commit({"compose.yml": json.dumps({"services": services | {"old": service("${WP}")}})})
         self.swarmctl("git", "sync", "--deploy", self.name)
         waited = self.swarmctl("stack", "wait", self.name, must_succeed=False)
         self.assertEqual((waited.status, self.versions()), (1, {"web": "hunter2", "db": "1", "old": "hunter2"}))
+        self.assertIn("old would become empty", waited.stderr)
+        self.assertIn("environment.V", self.swarmctl("stack", "status", self.name).stderr)
+        # Git still has these values, so the commit is not held.
+        self.repository.git("rm", ".env", "web.env")
+        self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
+        self.swarmctl("git", "sync", "--deploy", self.name)
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual(self.versions(), {"web": "changeme", "new": ""})
+        warnings = self.swarmctl("git", "inspect", self.name).text
         for loss in ("web would get its default", "web would be cut", "db would be removed", "new would become empty"):
-            self.assertIn(loss, waited.stderr)
-        self.assertIn("environment.X", self.swarmctl("stack", "status", self.name).stderr)
+            self.assertIn(loss, warnings)
 
     def test_unfollow_cancels_the_running_commit(self) -> None:
         self.follow({"web": service(1)})

@@ -108,4 +108,6 @@ class Migrations(DeploymentCase):
         self.becomes(self.versions, {"web": "1", "web_pre-deploy": "2"})
         client.kill()
         repeated = self.deploy({"services": services}, *ROLLBACK, must_succeed=False)
-        self.assertEqual((repeated.status, self.versions()), (2, {"web": "1"}))
+        self.assertEqual(repeated.status, 2)
+        # The leader goes on with the first deployment, and undoes it after the second one.
+        self.becomes(self.versions, {"web": "1"})
