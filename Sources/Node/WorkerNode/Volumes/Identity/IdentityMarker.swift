@@ -46,6 +46,10 @@ struct IdentityMarker: Equatable, StructMessage {
         let directory = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard directory >= 0 else { return nil }
         defer { _ = Glibc.close(directory) }
+        return stamp(ofOpen: directory)
+    }
+
+    static func stamp(ofOpen directory: Int32) -> String? {
         var status = stat()
         var system = statvfs()
         guard fstat(directory, &status) == 0, fstatvfs(directory, &system) == 0 else { return nil }

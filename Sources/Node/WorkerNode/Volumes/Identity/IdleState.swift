@@ -30,11 +30,8 @@ struct IdleState: Equatable, StructMessage {
         return relation == .ancestor || relation == .same && refreshes < former.refreshes
     }
 
-    /// `BOOT:FSID:MOUNT` of a directory; nil if the kernel does not tell.
-    static func mount(of path: String) -> String? {
-        let directory = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard directory >= 0 else { return nil }
-        defer { _ = Glibc.close(directory) }
+    /// `BOOT:FSID:MOUNT` of an open directory; nil if the kernel does not tell.
+    static func mount(of directory: Int32) -> String? {
         var system = statvfs()
         guard fstatvfs(directory, &system) == 0, let boot = FenceState.thisBoot.split(separator: "\n").first,
             let details = try? File.readText("/proc/self/fdinfo/\(directory)"),

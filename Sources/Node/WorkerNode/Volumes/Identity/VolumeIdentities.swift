@@ -61,9 +61,8 @@ final class VolumeIdentities: Sendable {
                 do throws(Failure) { entries[name] = try load(name) } catch { return .unreadable(error) }
             }
             let data = folders.data(name)
-            guard let stamp = IdentityMarker.stamp(of: data) else { return .missing(entries[name]?.marker.identity) }
+            guard let (stamp, isEmpty) = look(at: name) else { return .missing(entries[name]?.marker.identity) }
             guard var entry = entries[name] else { return .unidentified }
-            guard let isEmpty = isEmpty(name) else { return .missing(entry.marker.identity) }
             if entry.marker.directory != stamp {
                 if entry.marker.isWritten, !entry.marker.isEmptied, isEmpty { return .missing(entry.marker.identity) }
                 if entry.asideOf.isEmpty,
@@ -137,14 +136,15 @@ final class VolumeIdentities: Sendable {
         guard !known.isEmpty || former != nil || entry.marker.expectsFiles, entry.asideOf.isEmpty,
             (try? folders.copy(name)) == nil
         else { return }
-        let count = try counts.read(name, of: entry.marker.identity)
-        if containers(with: name).isEmpty, let mount = IdleState.mount(of: folders.data(name)) {
+        let directory = try counts.open(name)
+        let count = try counts.read(name, in: directory, of: entry.marker.identity)
+        if containers(with: name).isEmpty, let mount = IdleState.mount(of: directory.number) {
             var idle = IdleState(identity: entry.marker.identity, refreshes: count, mount: mount)
             if let former, idle.isPutBack(over: former, marks: known) {
                 log.notice(
                     "the volume \(name) continues with earlier data that was put back; a newer copy is kept aside")
                 idle.identity = former.identity.putBack
-                idle.refreshes = try counts.read(name, of: idle.identity)
+                idle.refreshes = try counts.read(name, in: directory, of: idle.identity)
             }
             (entry.marker.identity, entry.marker.idle) = (idle.identity, idle)
         }
@@ -245,19 +245,23 @@ final class VolumeIdentities: Sendable {
         }
     }
 
-    /// A new file system has `lost+found`. Every report asks, so this reads only the first entries.
+    private func isEmpty(_ name: String) -> Bool? { look(at: name)?.isEmpty }
+
+    /// Both facts are of one directory, even if a disk is mounted meanwhile. A new file system has `lost+found`. Every
+    /// report asks, so this reads only the first entries.
     ///
-    /// - Returns: nil if the directory cannot be read.
-    private func isEmpty(_ name: String) -> Bool? {
+    /// - Returns: nil if `_data` cannot be read.
+    private func look(at name: String) -> (stamp: String, isEmpty: Bool)? {
         guard let stream = opendir(folders.data(name)) else { return nil }
         defer { closedir(stream) }
+        guard let stamp = IdentityMarker.stamp(ofOpen: dirfd(stream)) else { return nil }
         while true {
             errno = 0
-            guard let entry = readdir(stream) else { return errno == 0 ? true : nil }
+            guard let entry = readdir(stream) else { return errno == 0 ? (stamp, true) : nil }
             let file = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
                 String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
             }
-            if ![".", "..", "lost+found"].contains(file) { return false }
+            if ![".", "..", "lost+found"].contains(file) { return (stamp, false) }
         }
     }
 

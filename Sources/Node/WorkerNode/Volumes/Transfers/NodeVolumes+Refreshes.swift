@@ -30,7 +30,7 @@ extension NodeVolumes {
                 let present = try refreshes(of: name)
                 guard present >= known else { throw Failure(.conflict, "the volume was replaced while it was copied") }
                 guard isNews, present < next else { return present }
-                do { try await setRefreshes(next, of: name) } catch {
+                do { try await setRefreshes(next, of: name, after: present) } catch {
                     // A full or read-only disk must not keep the data from its copy.
                     log.warning("a refresh of the volume \(name) is not counted: \(error)")
                     return known
@@ -54,11 +54,11 @@ extension NodeVolumes {
     }
 
     /// The caller must hold the name's lock in `turns`.
-    func setRefreshes(_ count: UInt64, of name: String) async throws {
+    func setRefreshes(_ count: UInt64, of name: String, after known: UInt64 = 0) async throws {
         guard try refreshes(of: name) != count else { return }
         guard let data = data(of: name) else { throw Failure(.dataLoss, "the data of the volume \(name) is missing") }
         try await OwnThread.run("volume-count") { [identities] in
-            try identities.counts.write(count, to: name, data)
+            try identities.counts.write(count, after: known, to: name, data)
             // The ``IdleState`` must have the count before a copy does.
             _ = identities.state(of: name, isExact: false)
         }

@@ -50,6 +50,36 @@ import Testing
         #expect(try File.names(in: "\(fixture.folder)/volumes").filter { !$0.hasPrefix(".") } == [])
     }
 
+    @Test func anOlderDiskThatIsMountedDuringAQueryIsNotPutBack() async throws {
+        let fixture = try Fixture(in: Lane.folder)
+        let volumes = try fixture.start()
+        _ = try await volumes.create("data", VolumeDefinition())
+        let (data, disk) = (fixture.data("data"), fixture.folder + "/disk")
+        try File.createFolders(disk)
+        for folder in [data, disk] { try fixture.write("row", to: folder + "/rows") }
+        let count = try await volumes.countRound(of: ["data"], known: [0], isNews: true)[0]
+        let identity = try #require(volumes.data(of: "data")?.identity)
+        volumes.identities.follow([RefreshMark(volume: "data", identity: identity, refreshes: count)])
+        let mounts = Task {
+            try await OwnThread.run("mounts") {
+                while !File.exists(disk + "/end"), mount(disk, data, nil, UInt(MS_BIND), nil) == 0 {
+                    usleep(200)
+                    umount2(data, Int32(MNT_DETACH))
+                    usleep(200)
+                }
+            }
+        }
+        var (changes, last) = (0, identity)
+        let deadline = Clock.now + .seconds(60)
+        while changes < 500, [identity, identity.reverted].contains(last), Clock.now < deadline {
+            let next = try #require(volumes.data(of: "data")?.identity)
+            if exchange(&last, with: next) != next { changes += 1 }
+        }
+        try fixture.write("", to: disk + "/end")
+        try await mounts.value
+        #expect(changes > 1 && volumes.data(of: "data")?.identity == identity)
+    }
+
     @Test func aFailedMountReportsTheKernelsError() async throws {
         let fixture = try Fixture(in: Lane.folder)
         let volumes = try fixture.start()
