@@ -1,7 +1,7 @@
 """The harness of the scenarios. Tests/README.md shows how to write one."""
 
 from .case import CLIENTS, IMAGE, LabCase, Result, basic, slow
-from .commands import TIMEOUT_SECONDS, Fault, eventually, run, wait_for
+from .commands import TIMEOUT_SECONDS, Fault, eventually, past_moment, run, wait_for
 from .lab import PYTHON, ROOT, Lab, add_libraries
 from .testbed import Testbed
 
@@ -19,6 +19,7 @@ __all__ = [
     "add_libraries",
     "basic",
     "eventually",
+    "past_moment",
     "run",
     "slow",
     "wait_for",

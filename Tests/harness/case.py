@@ -229,6 +229,10 @@ class LabCase(unittest.TestCase):
         """Waits until a function returns the expected value. Its commands may fail until then."""
         eventually(lambda: self.assertEqual(value(), expected), seconds)
 
+    def unmount(self, node: str, path: object) -> None:
+        """Waits for a moment in which the node's daemon does not have the folder open."""
+        eventually(lambda: self.on(node, "umount", path))
+
     def kill(self, node: str) -> None:
         """Kills a node's swarmd. Its containers keep running."""
         self.bed.control("kill", node)

@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 from collections.abc import Callable
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +39,13 @@ def wait_for(
             raise Fault(f"not within {seconds} s: {what}\n{shown()}")
         time.sleep(0.1)
     return value
+
+
+def past_moment() -> str:
+    """A time for `--at`, between earlier and later backups. It waits, because backups are dated to the second."""
+    moment = datetime.now(UTC)
+    wait_for("the next second", lambda: int(time.time()) > moment.timestamp())
+    return moment.isoformat()
 
 
 def run(

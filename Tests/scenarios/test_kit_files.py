@@ -5,10 +5,9 @@ import os
 import re
 import shutil
 import sqlite3
-from datetime import UTC, datetime
 from pathlib import Path
 
-from harness import PYTHON, slow
+from harness import PYTHON, past_moment, slow
 from test_kit_coverage import writer
 from test_kit_folders import FolderCase
 
@@ -52,7 +51,7 @@ class BoundFiles(FolderCase):
         times = []
         for _ in range(3):
             self.assertEqual(self.swarmctl("kit", "backup").stderr, "")
-            times.append(datetime.now(UTC).isoformat())
+            times.append(past_moment())
         setting.write_text("new")
         self.swarmctl("stack", "restore", "shop", "--at", times[0])
         self.assertEqual((len(list(self.project.glob("app.db.before-*"))), setting.read_text()), (1, "new"))

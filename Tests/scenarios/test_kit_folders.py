@@ -4,11 +4,10 @@ import json
 import os
 import shutil
 import unittest
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from harness import IMAGE, ROOT, releases, slow
+from harness import IMAGE, ROOT, past_moment, releases, slow
 from test_kit_coverage import LEDGER, PASSWORD, CoverageCase, writer
 from test_total_loss import LossCase
 
@@ -220,8 +219,8 @@ class LossWithAnEarlierKit(FolderCase):
         self.assertRegex(refused.output, "(?s)Would restore.*mount point")
         self.assertEqual(refused.status, 1)
         self.execute(*restore, "--without", uploads, "--dry-run")
-        self.on("n1", "umount", uploads)
-        lost = datetime.now(UTC).isoformat()
+        self.unmount("n1", uploads)
+        lost = past_moment()
         self.execute(*restore)
         self.has_orders(1, 2)
         self.order(3)

@@ -83,7 +83,7 @@ class RepairsWithBackups(RepairCase):
         aside = f"{VOLUMES}/{self.name}-aside-*/_data"
         self.on("n1", "sh", "-ec", f"mount --bind {aside} {self.data}; umount {aside}")
         self.assert_waits()
-        self.on("n1", "umount", self.data)
+        self.unmount("n1", self.data)
         self.await_log("start", "start", "start")
 
 

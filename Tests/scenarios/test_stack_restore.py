@@ -5,11 +5,10 @@ import shlex
 import shutil
 import subprocess
 import unittest
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from harness import IMAGE, LabCase, Result, slow
+from harness import IMAGE, LabCase, Result, past_moment, slow
 
 SLEEPER = {"image": IMAGE, "init": True, "command": "sleep 999"}
 BRIEF = {"update_config": {"monitor": "100ms"}}
@@ -38,7 +37,7 @@ class RestoreCase(LabCase):
     def save(self) -> str:
         """Returns a time after the backups."""
         self.swarmctl("kit", "create", "kit", "--to", self.bed.work / "repository")
-        return datetime.now(UTC).isoformat()
+        return past_moment()
 
     def restore(self, *words: object, **options: Any) -> Result:
         return self.swarmctl("stack", "restore", self.name, *words, **options)
@@ -69,7 +68,7 @@ class StackRestores(RestoreCase):
         uploads = self.folder / "uploads"
         self.on("n1", "mount", "--bind", uploads, uploads)
         self.fails_with("Its data is unchanged", self.restore, "--at", then)
-        self.on("n1", "umount", uploads)
+        self.unmount("n1", uploads)
         self.becomes(self.content, "2 new new")
         self.assertEqual(self.leftovers(), [])
 
@@ -158,7 +157,7 @@ class UnusualStackRestores(RestoreCase):
         task, uploads = self.tasks(f"{self.name}_web")[0]["ID"], self.folder / "uploads"
         self.on("n1", "mount", "--make-private", "-t", "tmpfs", "tmpfs", uploads)
         self.fails_with("mount point", self.restore)
-        self.on("n1", "umount", uploads)
+        self.unmount("n1", uploads)
         mount = f"src={self.name}_data,dst=/data,readonly"
         options = ("--name=reader", "--init", "--no-resolve-image", "--constraint=node.hostname==n1", "--mount", mount)
         self.swarmctl("service", "create", *options, IMAGE, "sleep", "999")
@@ -198,7 +197,7 @@ class MovedRepository(RestoreCase):
         self.write("env", f"export RESTIC_REPOSITORY={copy}\nexport RESTIC_PASSWORD='a b'\n")
         self.on("n2", "mount", "-t", "tmpfs", "tmpfs", self.folder / "uploads")
         self.fails_with("mount point", self.swarmctl, *plan, "--env-file=env", node="n2")
-        self.on("n2", "umount", self.folder / "uploads")
+        self.unmount("n2", self.folder / "uploads")
 
         restored = self.swarmctl("kit", "restore", "kit", "--from", copy, "--password-file=new", node="n2")
         self.assertIn(f"x-backup of {self.name}_web still names", restored.stderr)
