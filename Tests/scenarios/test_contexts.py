@@ -111,6 +111,8 @@ class MoreLostManagers(ContextCase):
     def wait_through(self, loss: Callable[[], None]) -> None:
         """Loses n1 while `service create` waits for a task that cannot start yet."""
         create = ["service", "create", "--name", self.name, f"--constraint=node.labels.{self.name}==yes"]
+        # Otherwise the task gets the image that n1 shares, of which no other manager has a copy yet.
+        create.append("--no-resolve-image")
         command = self.spawn([self.lab.swarmctl, "--context", self.name, *create, IMAGE, "sleep", "999"], text=True)
         self.assertTrue(command.stdout.readline())
         loss()
