@@ -88,8 +88,10 @@ function dataTab({name}, closed) {
     list.hidden = false;
     put(problem, Warnings.join("\n"));
     put(hint, (Backups.length > shownBackups ? `These are the newest ${shownBackups} of ${Backups.length}. ` : "")
-      + (newest ? "This shows what the restore of a single one would do:" : ""));
-    put(line, newest ? command("volume", "restore", "--dry-run", "--at", shortBackup(newest.ID), `${itemOf(newest).node}/${newest.Volume}`) : "");
+      + (newest ? "This shows how a single one would be restored beside the present data:" : ""));
+    // A volume that is in use cannot be restored under its own name.
+    put(line, newest ? command("volume", "restore", "--dry-run", "--at", shortBackup(newest.ID), "--as", `${newest.Volume}-restored`,
+      `${itemOf(newest).node}/${newest.Volume}`) : "");
   }
   // There is no timer, because nodes measure their volumes and managers read the repositories for each answer.
   async function refresh() {
