@@ -338,7 +338,7 @@ class BoundDatabases(DatabaseCase):
         self.kill("n2")
         (self.folder / "away").mkdir()
         self.on("n2", "mount", "--bind", self.disk, self.folder / "away")
-        self.unmount("n2", self.disk)
+        self.on("n2", "umount", self.disk)
         self.start("n2")
         self.says("db", "is not mounted on node n2")
         self.on("n2", "mount", "--bind", self.folder / "away", self.disk)

@@ -137,7 +137,7 @@ class Containers(ContainerCase):
         self.assertEqual(self.swarmctl(*run, "--user=1000:1000", IMAGE, "pwd").stdout, "/data\n")
         self.fails_with("chdir /data: permission denied", self.swarmctl, *run, IMAGE, "pwd")
         self.swarmctl("volume", "rm", "nas")
-        self.unmount("n1", "/run/nas")
+        self.on("n1", "umount", "/run/nas")
 
     def test_containers_of_a_network_know_each_other(self) -> None:
         ask = (*FETCH, "http://store/")

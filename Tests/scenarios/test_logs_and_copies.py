@@ -75,13 +75,9 @@ class LogsAndCopies(TaskCase):
 
     @slow
     def test_an_overtaken_follower_of_a_terminal(self) -> None:
-        clients = (client for client in CLIENTS for _ in ("logs", "service logs"))
-        for client, (output, _) in zip(clients, self.overtake("--tty"), strict=True):
-            self.assertIn(b"lines are missing", output)
-            # A known limit: swarmctl's HTTP library drops what it has buffered of a response that breaks off.
-            if client != "swarmctl":
-                self.assertIn(b"last\r\n", output[-300:])
-                self.assertIn(b"lines are missing", output[-300:])
+        for output, _ in self.overtake("--tty"):
+            self.assertIn(b"last\r\n", output[-300:])
+            self.assertIn(b"lines are missing", output[-300:])
 
     def test_a_long_line_is_one_line(self) -> None:
         half = "yes € | head -n 7000 | tr -d '\\n'"
