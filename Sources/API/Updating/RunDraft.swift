@@ -31,28 +31,6 @@ struct RunDraft {
         }
     }
 
-    /// The backups of all the stack's data that has one: an application also converts the data of its database.
-    var saves: [ImageUpdater.Save] {
-        tables.nodes.sorted.flatMap { node -> [ImageUpdater.Save] in
-            let all = tables.coverage(on: node)
-            let names = all.filter { $0.services.contains { $0.spec.stack == run.stack } }.map { data -> String in
-                if case .inside(let outer) = data.cover { outer } else { data.name }
-            }
-            return all.filter { names.contains($0.name) }.compactMap { order(for: $0, on: node) }
-                .map { ImageUpdater.Save(order: $0, node: node) }
-        }
-    }
-
-    private func order(for data: CoveredData, on node: Node) -> BackupOrder? {
-        guard data.cover == .own else { return tables.kitOrder(for: data) }
-        guard let policy = tables.backupPolicy(of: data.name, on: node),
-            let repository = write.cluster.repository(at: policy.labels[BackupPolicy.Label.repository.rawValue] ?? "")
-        else { return nil }
-        return BackupOrder(
-            volume: data.name, service: policy.service, labels: policy.labels, repository: repository,
-            incarnation: write.cluster.incarnation)
-    }
-
     /// Stores a deployment without a client, which the leader executes, watches and undoes like any other.
     mutating func deploy(_ group: [WatchedImage], platforms: [Platform], log: [String], _ random: inout SeededRandom)
         -> ImageUpdater.Step
