@@ -17,6 +17,8 @@ public struct ImageUpdates: Hashable, Sendable {
     public var runs: [ImageUpdateRun] = []
     /// The highest ``ImageUpdateRun/number`` so far.
     public var lastRun: UInt64 = 0
+    /// The deployed images that are on probation, each as its run was when the deployment succeeded. Oldest first.
+    public var watched: [ImageUpdateRun] = []
 
     public init() {}
 }
@@ -68,6 +70,8 @@ public struct ImageUpdateRun: Hashable, Sendable {
     public var image = ""
     /// The ID of a backup that was made for the deployment; empty if the stack has none.
     public var backup = ""
+    /// Nil while a node is too old to store it.
+    public var probation: ImageProbation?
 
     public init(stack: String, services: [String], author: Author) {
         (self.stack, self.services, self.author) = (stack, services, author)
@@ -75,6 +79,20 @@ public struct ImageUpdateRun: Hashable, Sendable {
 
     /// Otherwise a user has named the services.
     public var isScheduled: Bool { author == .automaticUpdate }
+}
+
+/// The evidence by which the leader judges a new image after its deployment has succeeded.
+public struct ImageProbation: Hashable, Sendable {
+    /// The names of the services whose former version was not crashing.
+    public var steady: [String] = []
+    /// Nil until the deployment has succeeded. The run's deployment is then the one that takes the image back, if any.
+    public var since: Timestamp?
+    /// The services as the deployment has left them.
+    public var changes: [StoredDeployment.ServiceChange] = []
+    /// The names of the tasks whose crashes count, with their IDs. The managers keep only the last few tasks.
+    public var crashes: [String] = []
+
+    public init() {}
 }
 
 extension Author {
@@ -93,6 +111,8 @@ extension ImageUpdates: StructMessage {
         try coder.list(5, "images", &images)
         try coder.list(6, "runs", &runs)
         try coder.field(7, "last_run", &lastRun)
+        try coder.list(8, "watched", &watched)
+        coder.uses(.imageProbation, if: !watched.isEmpty)
     }
 }
 
@@ -126,5 +146,18 @@ extension ImageUpdateRun: StructMessage {
         try coder.list(9, "updating", &updating)
         try coder.field(10, "image", &image)
         try coder.field(11, "backup", &backup)
+        try coder.field(12, "probation", &probation)
+    }
+}
+
+extension ImageProbation: StructMessage {
+    public static let blank = ImageProbation()
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.list(1, "steady", &steady)
+        try coder.field(2, "since", &since)
+        try coder.list(3, "changes", &changes)
+        try coder.list(4, "crashes", &crashes)
+        coder.uses(.imageProbation, if: true)
     }
 }

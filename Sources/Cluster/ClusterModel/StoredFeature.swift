@@ -118,6 +118,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case dnsProvider
     case doorPort
     case backendTLS
+    case imageProbation
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -133,6 +134,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .imageProbation: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
@@ -157,7 +159,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         if since < EngineVersion(0, 5, 0) { return 4 }
         if since < EngineVersion(0, 6, 0) { return 5 }
         if since < EngineVersion(0, 7, 0) { return 6 }
-        return since < EngineVersion(0, 8, 0) ? 7 : 8
+        if since < EngineVersion(0, 8, 0) { return 7 }
+        return since < EngineVersion(0, 9, 0) ? 8 : 9
     }
 
     /// The format of the newest feature. A state in this format already allows every feature.
@@ -222,6 +225,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .recoveryKit: "a recovery kit"
         case .kitScope: "the choice of folders for a recovery kit"
         case .imageUpdate: "the check or automatic update of images"
+        case .imageProbation: "the probation of an updated image"
         case .messageChannel: "a receiver of notifications by mail or Telegram"
         case .dnsProvider: "the token of a DNS provider"
         case .doorPort: "another port of the front door"

@@ -42,7 +42,9 @@ struct UpdateWorld {
         cluster.repositories = [BackupRepository(location: "/mnt/backup", password: "secret")]
         var description = NodeDescription(
             hostname: "n1", resources: Resources(nanoCPUs: 8_000_000_000, memoryBytes: 8 << 30))
-        (description.engineVersion, description.architecture, description.os) = ("0.8.0", "x86_64", "linux")
+        (description.engineVersion, description.architecture, description.os) = (
+            EngineVersion.current.description, "x86_64", "linux"
+        )
         description.volumes = [NodeVolume(name: "shop_data", usedAt: now, usedBy: "shop_store.1")]
         let node = Node(
             id: NodeID(value: 2), spec: NodeSpec(role: .worker), description: description,

@@ -112,7 +112,7 @@ import Testing
         Checked("SourceDeployment", SourceDeployment.self), Checked("DeployedInputs", DeployedInputs.self),
         Checked("AuditRecord", AuditRecord.self),
         Checked("ImageUpdates", ImageUpdates.self), Checked("TrackedImage", TrackedImage.self),
-        Checked("ImageUpdateRun", ImageUpdateRun.self),
+        Checked("ImageUpdateRun", ImageUpdateRun.self), Checked("ImageProbation", ImageProbation.self),
         Checked("Deployment", StoredDeployment.self), Checked("DeploymentStep", StoredDeployment.Step.self),
         Checked("ServiceProcedure", ServiceProcedure.self), Checked("ServiceHook", ServiceProcedure.Hook.self),
         Checked("ServiceDependency", ServiceProcedure.Dependency.self),

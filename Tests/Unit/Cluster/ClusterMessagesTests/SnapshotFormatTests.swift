@@ -83,8 +83,8 @@ import Testing
 
     @Test func aNewerFormatIsRefusedNamingBothVersions() throws {
         var decoder = SnapshotDecoder()
-        let error = #expect(throws: MessageError.self) { try decoder.append(snapshot(of: [], format: 9)) }
-        #expect(error?.description.contains("format version 9 is newer than 8") == true)
+        let error = #expect(throws: MessageError.self) { try decoder.append(snapshot(of: [], format: 10)) }
+        #expect(error?.description.contains("format version 10 is newer than 9") == true)
     }
 
     /// A version that would drop part of the snapshot must reject it.
