@@ -41,11 +41,12 @@ BASIC_TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump bind9-dnsutils
 BASIC_TEST_DEPS += haproxy pebble openssl python3-gunicorn conntrack xfsprogs btrfs-progs openssh-client tzdata gnupg gpgv
 # Those that the other tests use in addition.
 TEST_DEPS := iperf3 python3-docker systemd openssh-server sudo bind9 nghttp2-server ufw vde-wirefilter vdeplug
-TEST_DEPS += python3-aiosmtpd lexicon publicsuffix pdns-server pdns-backend-sqlite3
+TEST_DEPS += python3-aiosmtpd pdns-server pdns-backend-sqlite3
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
-CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server
+CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server pipx publicsuffix
 DOCKER_PY := docker==7.1.0
+LEXICON := dns-lexicon==3.25.2
 # An S3 server for the tests of backups, from PyPI.
 MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
 # QEMU for the cgroup v2 tests, and tools to extract the kernel from Debian's package.
@@ -62,6 +63,9 @@ APPS_DEPS := debootstrap apt-utils python3-pika python3-psycopg2 python3-redis
 BENCH_DEPS := etcd-server openssl docker.io runc crun docker-registry
 BENCH_DEPS += rsync restic postgresql xfsprogs btrfs-progs
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
+
+# The package $(1) if this Debian has it: only Debian 12 has lexicon, and only Debian 13 docker-cli.
+if_available = $$(apt-cache pkgnames $(1) 2>/dev/null | grep -x $(1))
 
 # Prints the heading $(1), and the comments of the targets $(2).
 define describe
@@ -96,7 +100,7 @@ test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QE
 
 .PHONY: client-deps
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
-	@deploy/build/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS)
+	@deploy/build/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS) $(call if_available,lexicon)
 	@# Its package would turn the firewall on at this machine's next boot.
 	@command -v firewalld >/dev/null || { \
 	    deploy/build/install.sh "to try a firewall" firewalld && systemctl --root=/ --quiet disable firewalld; }
@@ -107,6 +111,8 @@ client-deps: test-deps ## Install the third-party programs that `make test-all` 
 	@[ -d .build/moto ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/moto.new $(MOTO) && \
 	    mv .build/moto.new .build/moto; }
+	@[ -e .build/pipx/bin/lexicon ] || \
+	    PIPX_HOME=.build/pipx PIPX_BIN_DIR=.build/pipx/bin PIPX_MAN_DIR=.build/pipx/man pipx install --force $(LEXICON)
 
 # The targets that a newcomer types check Swift first, before they install anything.
 .PHONY: check-swift
@@ -358,8 +364,7 @@ bench: $(B:%=bench-%) ## Run the benchmarks B, such as B=api.
 
 .PHONY: bench-deps
 bench-deps: deps ## Install what the benchmarks compare with; starts no service.
-	@# Debian 13 has the docker command in a package of its own.
-	@deploy/build/install.sh "for the benchmarks" $(BENCH_DEPS) $$(apt-cache pkgnames docker-cli 2>/dev/null | grep -x docker-cli)
+	@deploy/build/install.sh "for the benchmarks" $(BENCH_DEPS) $(call if_available,docker-cli)
 
 .PHONY: bench-scale
 bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.

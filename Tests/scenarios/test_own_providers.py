@@ -16,6 +16,7 @@ WEB = {"image": IMAGE, "command": "httpd -f -h /www", "stop_signal": "KILL"}
 QUICK = {"update_config": {"monitor": "100ms"}}
 ACCOUNT = ("ops@example.com", f'{SECRET} "a\\b" ü:%41')
 ADDRESSES = "from=swarm@example.com&to=ann+ops@example.com,bob@example.com"
+FROM_PIPX = ROOT / ".build/pipx/venvs/dns-lexicon"
 needs_mail = unittest.skipUnless(importlib.util.find_spec("aiosmtpd"), "there is no aiosmtpd: make test-deps")
 
 
@@ -214,8 +215,7 @@ class ProviderFaults(ProviderCase):
 
 
 @slow
-@unittest.skipUnless(
-    all(map(shutil.which, ("pebble", "lexicon"))) and POWERDNS_SCHEMA.exists(), "a server is missing: make test-deps")
+@unittest.skipUnless(shutil.which("pebble") and POWERDNS_SCHEMA.exists(), "a server is missing: make test-deps")
 class DNSProviders(ProviderCase):
     budget_seconds = 120
 
@@ -223,7 +223,7 @@ class DNSProviders(ProviderCase):
     def setUpClass(cls) -> None:
         super().setUpClass()
         work, host = cls.bed.work, cls.host_address
-        zones = ("example.com", "lab.example.org", "example.net", "home.lan")
+        zones = ("example.com", "lab.example.org", "pipx.example.org", "example.net", "home.lan")
         cls.names = cls.enterClassContext(PowerDNS(host, SECRET).serving(work, *zones))
         (work / "resolv.conf").write_text(f"nameserver {host}\n")
         cls.mount("--bind", work / "resolv.conf", "/etc/resolv.conf")
@@ -254,6 +254,19 @@ class DNSProviders(ProviderCase):
         self.deploy({"services": {"web": site}}, stack=domain.replace(".", "-"))
         self.becomes(lambda: self.visit(f"https://any.{domain}/", "--cacert", self.roots), "hello")
 
+    @unittest.skipUnless(FROM_PIPX.exists(), "there is no Lexicon from pipx: make client-deps")
+    def test_lexicon_from_pipx_sets_the_records(self) -> None:
+        venv = shutil.copytree(FROM_PIPX, self.folder / "opt/pipx/venvs/dns-lexicon", symlinks=True)
+        run("chmod", "-R", "go-w", self.folder / "opt")
+        self.mount("-t", "overlay", "-o", f"lowerdir={venv.parents[2]}:/opt", "overlay", "/opt")
+        self.addCleanup(self.on, "n1", "umount", "--lazy", "/opt")
+        self.choose("powerdns", "pipx.example.org", SECRET, "/opt/pipx/venvs/dns-lexicon/bin/lexicon powerdns --help")
+        self.choose("powerdns", "pipx.example.org", f"pdns_server={self.names.url}\nauth_token={SECRET}")
+        self.serve("pipx.example.org")
+        self.assertEqual(self.names.texts("pipx.example.org"), [])
+        self.assert_kept_secret()
+
+    @unittest.skipUnless(Path("/usr/bin/lexicon").exists(), "there is no Lexicon from Debian 12: make client-deps")
     def test_lexicon_sets_the_records_in_powerdns(self) -> None:
         options = f"pdns-server = {self.names.url}\nauth_token={SECRET}"
         self.choose("powerdns", "lab.example.org", options + "x", "it refuses the token")
