@@ -31,6 +31,7 @@ if [ "${1:-}" = inside ]; then
     step "the package is made" deploy/package.sh .build/release .build/packages
     step "the package installs" apt-get install -y --no-install-recommends ./.build/packages/swarmd_*.deb
     step "the demo runs on the installed programs" Tests/harness/inside.sh deploy/demo.sh /usr/bin
+    step "the packages and the kernel of make test-cluster install" make test-deps
     echo "newcomer: $(grep -c '^ *step "' "$0") passed, 0 failed"
     exit
 fi

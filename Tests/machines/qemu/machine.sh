@@ -53,25 +53,33 @@ copy_modules() {
     depmod -b "$2" "$version"
 }
 
+# Prints the name of Debian 12's kernel package, if this machine's apt has it.
+offered_kernel() { apt-cache depends linux-image-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-6\.1\..*\)/\1/p' | head -n 1; }
+
+# The kernel is Debian 12's on every machine: Debian 13 compresses its own differently, and keeps its modules elsewhere.
 fetch_kernel() {
-    local package made version work=${kernel%/*}
-    package=$(apt-cache depends linux-image-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p' | head -n 1)
+    local package made version archives downloads work=${kernel%/*}
+    package=$(offered_kernel)
     if [ -e $kernel/made-of ]; then
-        # Without apt's package lists, reuse the kernel that was fetched earlier.
+        # If apt offers none, any kernel that was fetched earlier will do.
         made=$(cat $kernel/made-of)
-        [ "$made" = "$package: $modules" ] || [ -z "$package" ] && return
+        [ "$made" != "${package:-${made%%:*}}: $modules" ] || return 0
     fi
     rm -rf $work
     mkdir -p $work/package $work/part
-    if [ -z "$package" ] || ! (cd $work/package && apt-get download -qq "$package" >/dev/null 2>&1); then
-        apt-get update -qq || fail "cannot read the package lists to fetch a kernel: run as root: apt-get update"
-        package=$(apt-cache depends linux-image-amd64 | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p' | head -n 1)
-        (cd $work/package && apt-get download -qq "$package") || fail "cannot download the package $package"
+    archives=$work/package
+    if [ -z "$package" ] || ! (cd $archives && apt-get download -qq "$package" >/dev/null 2>&1); then
+        downloads=$PWD/$work/package/apt
+        . deploy/cross/debian.sh
+        archives=$(packages_of bookworm amd64)
+        private_apt bookworm amd64 download linux-image-amd64
+        package=$(dpkg-deb --field "$archives"/linux-image-amd64_*.deb Depends | grep -o 'linux-image-[0-9][^ ,]*')
+        private_apt bookworm amd64 download "$package"
     fi
-    dpkg-deb -x $work/package/*.deb $work/package
+    dpkg-deb -x "$archives/$package"_*.deb $work/package
     version=${package#linux-image-}
-    unpack_kernel "$work/package/boot/vmlinuz-$version" $work/part/vmlinux
-    copy_modules $work/package $work/part
+    unpack_kernel "$work/package/boot/vmlinuz-$version" $work/part/vmlinux || fail "cannot unpack the kernel of $package"
+    copy_modules $work/package $work/part || fail "cannot copy the modules of $package"
     echo "$package: $modules" >$work/part/made-of
     mv $work/part $kernel
     rm -rf $work/package
