@@ -207,11 +207,20 @@ let core: [Target] = [
     tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
+    module("DockerSchema", ["Primitives", "ClusterModel"]),
+    module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
+    module(
+        "Updating",
+        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
+        for: .size),
+    tests(
+        "Updating",
+        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"]),
     module(
         "Simulation",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "Deploying", "Recovering", "ManagerCore", "AgentCore", heaps,
+            "Deploying", "Recovering", "Updating", "ManagerCore", "AgentCore", heaps,
         ]),
     // These two are drivers. The simulator starts its workers with them.
     module("CLinux"),
@@ -273,20 +282,11 @@ let drivers: [Target] = [
             "Primitives", "LinuxSystem", "LaunchProtocol", "Dockerfile", "ImageStore", "ContainerFiles", logging,
             nioCore, nioHTTP1, nioPosix,
         ]),
-    module("DockerSchema", ["Primitives", "ClusterModel"]),
-    module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
     module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema", "SourceSchema"], for: .size),
     module(
         "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
         for: .size),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
-    module(
-        "Updating",
-        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
-        for: .size),
-    tests(
-        "Updating",
-        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),

@@ -1,6 +1,7 @@
 public import Access
 public import ClusterModel
 public import ClusterState
+import Orchestration
 public import Primitives
 public import SourceSchema
 
@@ -18,7 +19,10 @@ extension ImageCheck {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.reason)
             }
             row.CanUpdate = image.newerDigest != nil && image.hold?.isFirm != true
-            row.Updating = stored.runs.contains { $0.services.contains(image.name) }
+            let watch = stored.watched.last { $0.services.contains(image.name) }
+            row.Updating = watch?.deployment != nil || stored.runs.contains { $0.services.contains(image.name) }
+            row.WatchedUntil = watch?.probation?.since.map { ($0 + ProbationLimits.period).rfc3339 }
+            row.WayBack = tables.wayBack(of: image.service)
             if !image.record.fault.isEmpty {
                 row.Error = rights.mayDeploy(row.Stack) ? image.record.fault : "its registry gave no answer"
             }

@@ -10,9 +10,9 @@ extension ImageUpdater {
         _ run: ImageUpdateRun, _ cluster: Cluster, _ tables: ClusterTables, now: Timestamp, random: inout SeededRandom
     ) -> Step? {
         var draft = RunDraft(run: run, write: Write(cluster: cluster), tables: tables, now: now)
-        if let id = run.deployment {
+        if run.deployment != nil {
             if savedFor?.run == run.number { savedFor = nil }
-            return draft.settle(id, failedPulls)
+            return draft.settle(failedPulls, &random)
         }
         var images = run.images(in: tables)
         if images.contains(where: { lacksAnswer($0, for: run, now: now) }) { return inquiry(tables, now: now) }

@@ -89,7 +89,9 @@ public struct ImageUpdater: Sendable {
     public func hasWork(_ tables: ClusterTables, now: Timestamp) -> Bool {
         guard tables.cluster?.isDrill == false else { return false }
         let stored = tables.imageUpdates
-        let isDue = !stored.runs.isEmpty || stored.isCheckDue(at: now) || !scheduled(tables, now).isEmpty
+        let isDue =
+            !stored.runs.isEmpty || !stored.watched.isEmpty || stored.isCheckDue(at: now)
+            || !scheduled(tables, now).isEmpty
         return isDue && StoredFeature.refusal(of: [.imageUpdate], in: tables) == nil
     }
 
@@ -99,6 +101,12 @@ public struct ImageUpdater: Sendable {
         if case let due = scheduled(tables, now), !due.isEmpty {
             cluster.imageUpdates.schedule(due, now: now)
             return .store(Write(cluster: cluster))
+        }
+        for (index, run) in cluster.imageUpdates.watched.enumerated() {
+            var draft = RunDraft(run: run, write: Write(cluster: cluster), tables: tables, now: now, watchIndex: index)
+            if let step = run.deployment == nil ? draft.watch(&random) : draft.settle(failedPulls, &random) {
+                return step
+            }
         }
         for run in cluster.imageUpdates.runs {
             if let step = advance(run, cluster, tables, now: now, random: &random) { return step }

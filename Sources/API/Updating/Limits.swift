@@ -21,4 +21,6 @@ public enum ImageUpdateLimits {
     /// Together, these keep the cluster's object within a transaction.
     static let trackedImages = 500
     static let faultBytes = 300
+    static let watchedImages = 100
+    static let countedCrashes = 20
 }

@@ -11,7 +11,10 @@ struct RunDraft {
     var write: ImageUpdater.Write
     let tables: ClusterTables
     let now: Timestamp
+    /// The run's place among those on probation; nil for one that is under way.
+    var watchIndex: Int?
     private var subject: String { run.updating.joined(separator: ", ") }
+    var success: String { "Updated \(subject) to \(run.image.withShortDigest)" }
 
     /// Whether something else changes the stack, or another update is under way.
     var isBusy: Bool {
@@ -42,13 +45,17 @@ struct RunDraft {
         guard plan.services.count <= DeploymentLimits.plannedServices,
             part.estimatedBytes <= StateLimits.estimatedTransactionBytes
         else { return skip(group, "the stack is too large for one update: deploy its files", &random) }
+        (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
+        if StoredFeature.refusal(of: [.imageProbation], in: tables) == nil {
+            run.probation = ImageProbation()
+            run.probation?.steady = group.filter { tables.isSteady($0.service, now: now) }.map(\.name)
+        }
         var deployment = record(id)
         (deployment.rollsBack, deployment.timeout) = (true, timeout(for: plan.specs))
         (deployment.phase, deployment.hasPlan, deployment.isOfImageUpdate) = (.applying, true, true)
         (deployment.log, deployment.steps) = (log, plan.services.map { StoredDeployment.Step(.service, $0.name) })
         if run.isScheduled { deployment.isOfAdministrator = !needsPolicy(plan) }
         deployment.clip()
-        (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
         write.changes = [.create(.deployment(deployment)), .create(.revision(part))]
         return stored()
     }
@@ -64,10 +71,11 @@ struct RunDraft {
         }
     }
 
-    private func record(_ id: DeploymentID) -> StoredDeployment {
+    func record(_ id: DeploymentID) -> StoredDeployment {
         var deployment = StoredDeployment(id: id, stack: run.stack, author: run.author)
         (deployment.user, deployment.isOfAdministrator) = (run.user, run.isOfAdministrator)
         (deployment.client, deployment.since, deployment.meta.createdAt) = (.detached, now, now)
+        if run.probation != nil { deployment.image = run.image.withShortDigest }
         return deployment
     }
 
@@ -127,7 +135,8 @@ struct RunDraft {
     }
 
     /// Nil until the deployment has ended, and the services of its rollback are back.
-    mutating func settle(_ id: DeploymentID, _ pulls: FailedPulls) -> ImageUpdater.Step? {
+    mutating func settle(_ pulls: FailedPulls, _ random: inout SeededRandom) -> ImageUpdater.Step? {
+        guard let id = run.deployment else { return nil }
         let (new, status) = (run.image.withShortDigest, "swarmctl stack status --deployment \(id) \(run.stack)")
         guard let deployment = tables.deployments[id] else {
             return conclude(.failed, "The update of \(subject) to \(new) has ended, and its record is gone", [])
@@ -140,17 +149,25 @@ struct RunDraft {
         let isUnpulled = deployment.events.contains {
             $0.kind == .hookFailed && $0.service.map(pulls.jobs.contains) == true
         }
-        let verdict = isUnpulled ? .untried : verdict(after: deployment, on: digest)
+        let verdict = isUnpulled ? .untried : verdict(after: deployment)
         for index in group.indices where group[index].record.image.digestPart != digest {
             group[index].record.digest = digest
             if verdict != .open { (group[index].record.judged, group[index].record.verdict) = (digest, verdict) }
         }
         write.cluster.imageUpdates.keep(group, in: tables)
         let hasNewImage = group.contains { $0.record.image.digestPart == digest }
-        if hasNewImage { moveBaseline(after: deployment) }
+        var history = RevisionHistory(of: .stack(run.stack), in: tables)
+        if deployment.endsProbation, tables.deployments(ofStack: run.stack).allSatisfy(\.isFinished) {
+            // This marks the image's revision as failed, so that no later rollback returns to it.
+            history = RevisionHistory(ofStack: run.stack, in: tables, now: now)
+            write.changes += history.changes(in: tables) { RevisionID(using: &random) }
+        }
+        if hasNewImage || deployment.endsProbation { moveBaseline(after: deployment, in: history) }
         let restore = "swarmctl stack restore \(run.stack) --at \(run.backup)"
         var lines = run.backup.isEmpty ? [] : ["To give up all writes since the update, and get its backup: \(restore)"]
-        guard let cause = deployment.cause else { return conclude(.updated, "Updated \(subject) to \(new)", []) }
+        guard let cause = deployment.cause else {
+            return beginProbation(after: deployment) ?? conclude(.updated, success, [])
+        }
         var summary = "The update of \(subject) to \(new) has failed (\(cause.name))"
         if hasNewImage {
             summary += ", and the new image stays"
@@ -162,41 +179,89 @@ struct RunDraft {
             (summary, lines) = (summary + ", and the former image runs", [])
         }
         if verdict == .untried { lines.append("The image has not started, so the next update tries it again.") }
-        return conclude(.failed, summary, ["See why: \(status)"] + lines)
+        let ran = newTasks.filter { $0.status.container != nil }
+        let culprit = (ran.last { $0.status.state == .failed } ?? ran.last)
+            .map { ["Read its last lines: swarmctl service logs --tail 20 \($0.id)"] }
+        return conclude(.failed, summary, ["See why: \(status)"] + (culprit ?? []) + lines)
     }
 
-    private func verdict(after end: StoredDeployment, on digest: String) -> TrackedImage.Verdict {
+    private func verdict(after end: StoredDeployment) -> TrackedImage.Verdict {
         let cause = end.cause?.kind(DeploymentCause.self)
         guard cause == .tasksFailed || cause == .timedOut else { return cause == .cancelled ? .failed : .open }
         if end.changes.isEmpty, !end.events.contains(where: { $0.kind == .hookStarted }) { return .untried }
-        let tasks = run.updating.compactMap(tables.service(named:)).flatMap { tables.tasks(of: $0.id) }
-            .filter { $0.spec.container.image.digestPart == digest }
-        let hasStarted = tasks.contains { $0.status.container != nil || $0.status.state == .failed }
-        return tasks.isEmpty || hasStarted ? .failed : .untried
+        let hasStarted = newTasks.contains { $0.status.container != nil || $0.status.state == .failed }
+        return newTasks.isEmpty || hasStarted ? .failed : .untried
+    }
+
+    /// The tasks of the run's present image, oldest first.
+    private var newTasks: [ClusterTask] {
+        run.updating.compactMap(tables.service(named:)).flatMap { tables.tasks(of: $0.id) }
+            .filter { $0.spec.container.image.digestPart == run.image.digestPart }
+            .sorted { ($0.dueAt, $0.id) < ($1.dueAt, $1.id) }
     }
 
     /// A stack that was as its commit left it still counts so.
-    private mutating func moveBaseline(after deployment: StoredDeployment) {
+    private mutating func moveBaseline(after deployment: StoredDeployment, in history: RevisionHistory) {
         guard var stack = tables.stack(named: run.stack), let former = deployment.returnTo,
             stack.source?.history.first?.revision == former,
-            let next = RevisionHistory(of: .stack(run.stack), in: tables).entries.first(where: { $0.number > former })
+            let next = history.entries.first(where: { $0.number > former })
         else { return }
         stack.source?.history[0].revision = next.number
         write.changes.append(.update(.stack(stack), bySpec: false))
     }
 
-    private mutating func conclude(_ kind: ImageNotice.Kind, _ text: String, _ lines: [String]) -> ImageUpdater.Step {
+    mutating func conclude(_ kind: ImageNotice.Kind, _ text: String, _ lines: [String]) -> ImageUpdater.Step {
         let tag = String(run.image.prefix { $0 != "@" })
-        write.notices = [ImageNotice(kind: kind, stack: run.stack, image: tag, summary: text, lines: lines)]
+        let all = lines + split(hasFailed: kind == .failed)
+        write.notices = [ImageNotice(kind: kind, stack: run.stack, image: tag, summary: text, lines: all)]
+        return goOn()
+    }
+
+    /// Each image has its own verdict, so a failure may leave the stack with images of two releases.
+    private func split(hasFailed: Bool) -> [String] {
+        let all = WatchedImage.all(in: tables) { $0.stack == run.stack }
+        let (own, others) = (
+            all.filter { run.updating.contains($0.name) }, all.filter { !run.updating.contains($0.name) }
+        )
+        guard hasFailed else {
+            let failed = others.filter { image in
+                image.digestHold == .failed
+                    && tables.deployments(ofStack: run.stack).contains { deployment in
+                        deployment.cause != nil && deployment.meta.createdAt >= run.since
+                            && deployment.changes.contains { $0.name == image.name }
+                    }
+            }
+            let lines = failed.map { "The update of \($0.name) has failed, so that has its former image." }
+            return failed.isEmpty ? [] : lines + own.map(\.service).compactMap(tables.wayBack)
+        }
+        let rest = write.cluster.imageUpdates.runs.first { $0.number == run.number }?.services ?? []
+        return others.compactMap { image in
+            if image.service.imageUpdatedAt ?? .zero >= run.since { return tables.wayBack(of: image.service) }
+            guard rest.contains(image.name), image.newerDigest != nil, !run.isScheduled || image.hold == nil else {
+                return nil
+            }
+            return "\(image.name) gets its new image next. To go back then: swarmctl service rollback \(image.name)"
+        }
+    }
+
+    /// Leaves the present image.
+    mutating func goOn() -> ImageUpdater.Step {
         run.services = run.services.filter { !run.updating.contains($0) }
-        (run.deployment, run.updating, run.image, run.backup) = (nil, [], "", "")
+        (run.deployment, run.updating, run.image, run.backup, run.probation) = (nil, [], "", "", nil)
         return stored()
     }
 
     /// A run without services has finished.
     mutating func stored() -> ImageUpdater.Step {
-        let runs = write.cluster.imageUpdates.runs.map { $0.number == run.number ? run : $0 }
-        write.cluster.imageUpdates.runs = runs.filter { !$0.services.isEmpty }
+        var updates = write.cluster.imageUpdates
+        if let watchIndex {
+            updates.watched[watchIndex] = run
+        } else {
+            updates.runs = updates.runs.map { $0.number == run.number ? run : $0 }
+        }
+        updates.runs.removeAll { $0.services.isEmpty }
+        updates.watched.removeAll { $0.services.isEmpty }
+        write.cluster.imageUpdates = updates
         return .store(write)
     }
 }

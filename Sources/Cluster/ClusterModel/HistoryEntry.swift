@@ -88,6 +88,7 @@ extension HistoryEntry {
         let author = deployment.author
         summary = "The deployment of stack \(stack)\(author.name.isEmpty ? "" : " by \(author.name)") \(outcome)"
         if deployment.isOfCommit { outlines.append("commit \(author.commit.prefix(7)): \(deployment.commitSubject)") }
+        if !deployment.image.isEmpty { outlines.append("image: \(deployment.image)") }
         let changed = deployment.changes.map(\.name).joined(separator: ", ")
         if !changed.isEmpty { outlines.append("changed: \(changed)") }
         // The message goes on with the last lines of a task, a hook or a build.

@@ -143,6 +143,7 @@ public final class Simulation {
         if !agents.filter({ $0.endContainer() }).isEmpty { try comeToRest() }
         try history.check(coverage)
         if options.kind == .managers, options.seed % 4 == 2 { try RecoveryRun(in: self).play() }
+        if options.kind == .managers, options.seed % 4 == 2 { try ProbationRun(in: self).play() }
     }
 
     private func comeToRest() throws {

@@ -24,6 +24,10 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         public var CanUpdate = false
         public var Updating = false
         public var Error: String?
+        /// The end of the running image's probation, while that lasts.
+        public var WatchedUntil: String?
+        /// Two sentences with the command that undoes the service's last change, if that was an update of its image.
+        public var WayBack: String?
 
         public init(Name: String, Image: String) { (self.Name, self.Image) = (Name, Image) }
     }

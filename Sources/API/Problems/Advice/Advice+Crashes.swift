@@ -1,6 +1,8 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
+import Updating
 
 extension Advice {
     /// Services that run again after a crash which came too late to fail their deployment, and is no loop.
@@ -19,7 +21,8 @@ extension Advice {
             guard hasCrashed else { return }
             var advice = Advice(
                 kind: .crashedTask, subject: spec.name,
-                summary: "A task of \(spec.name) has crashed in the last hour, and was started again")
+                summary: "A task of \(spec.name) has crashed in the last hour, and was started again"
+                    + (service.lastImageUpdate.map { "; \($0)" } ?? ""))
             (advice.remedies, advice.stack) = ([service.tasksRemedy, service.logRemedy], spec.stack)
             found.append(advice)
         }

@@ -105,6 +105,7 @@ extension ProblemSurvey {
         }
         problem.task = tables.tasks(of: service.id, desiring: .running).filter(\.status.isServing).map(\.id).min()
         problem.remedies = [service.logRemedy]
+        if service.imageUpdatedAt.map({ $0 <= first.since }) == true { problem.nameImageUpdate(of: service) }
         return problem
     }
 

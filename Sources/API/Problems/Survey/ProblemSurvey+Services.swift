@@ -5,6 +5,7 @@ import DockerSchema
 import Orchestration
 import Primitives
 import Recovering
+import Updating
 
 extension ProblemSurvey {
     func ofServices() -> [Problem] {
@@ -42,6 +43,11 @@ extension ProblemSurvey {
             "A deployment of stack \(stack) has failed, and was rolled back", since: since)
         (problem.stack, problem.remedies) = (stack, [Docker.Remedy("See why", "swarmctl", "stack", "status", stack)])
         problem.details = causeOfRollback(in: stack, at: since)
+        let undone = tables.services(ofStack: stack).filter { $0.update?.startedAt == since }
+        let tasks = undone.flatMap { service in
+            tables.tasks(of: service.id).filter { $0.spec.container.image != service.spec.task.container.image }
+        }
+        problem.task = tasks.filter { $0.status.state == .failed }.max { ($0.dueAt, $0.id) < ($1.dueAt, $1.id) }?.id
         return problem
     }
 
@@ -59,7 +65,7 @@ extension ProblemSurvey {
     // MARK: Services
 
     private func ofService(_ service: Service, _ statuses: ServiceStatuses) -> [Problem] {
-        let update = failedUpdate(of: service)
+        let update = failedUpdate(of: service) ?? deafImage(of: service)
         let (tally, counts) = (tables.tally(of: service.id), statuses.status(of: service, expectsFinished: false))
         // The tally spares reading the tasks of healthy services.
         let isShort = Int(clamping: counts.RunningTasks) < tally.due - tally.dueComplete
@@ -170,6 +176,26 @@ extension ProblemSurvey {
         return problem
     }
 
+    /// An updated image that runs, but does not listen where its predecessor did.
+    private func deafImage(of service: Service) -> Problem? {
+        let (deaf, name) = (tables.deafTasks(of: service, now: now), service.spec.name)
+        guard let first = deaf.first else { return nil }
+        let isServed = tables.tasks(of: service.id, desiring: .running).contains { task in
+            task.status.isFullyServing && !deaf.contains { $0.task.id == task.id }
+        }
+        var problem = Problem(
+            .updateFailed, isServed ? .warning : .failure, of: service,
+            "The new image of \(name) does not listen at port \(first.ports.map { String($0) }.joined(separator: ", ")), "
+                + "where the former one did", since: service.imageUpdatedAt)
+        (problem.task, problem.remedies) = (first.task.id, [service.logRemedy])
+        problem.nameImageUpdate(of: service)
+        if service.update?.state == .completed {
+            problem.remedies.append(
+                Docker.Remedy("If it no longer needs that port", "swarmctl", "service", "update", "--force", name))
+        }
+        return problem
+    }
+
     private func memoryKills(of service: Service, _ replicas: [ReplicaHistory]) -> Problem? {
         let kills: [[ClusterTask]] = replicas.map { replica in
             replica.ended.filter {
@@ -195,6 +221,7 @@ extension ProblemSurvey {
             since: since)
         quote(loops.compactMap(\.first), in: &problem)
         problem.remedies = [service.checkRemedy(for: loops.compactMap(\.first)) ?? service.logRemedy]
+        problem.nameImageUpdate(of: service)
         return problem
     }
 
@@ -223,6 +250,7 @@ extension ProblemSurvey {
             problem.remedies.append(
                 Docker.Remedy("Start it again", "swarmctl", "service", "update", "--force", service.spec.name))
         }
+        if gaps.contains(where: { $0.task.status.state == .failed }) { problem.nameImageUpdate(of: service) }
         return problem
     }
 
@@ -365,6 +393,13 @@ extension Problem {
     init(_ kind: Kind, _ severity: Severity, of service: Service, _ summary: String, since: Timestamp?) {
         self.init(kind, severity, of: Subject.service(service.id), name: service.spec.name, summary, since: since)
         (stack, services) = (service.spec.stack, [service.spec.name])
+    }
+
+    /// Names the service's last change if that was an update of its image, and the command that undoes it.
+    mutating func nameImageUpdate(of service: Service) {
+        guard let text = service.lastImageUpdate else { return }
+        details.append(.open(text))
+        remedies.append(service.rollbackRemedy)
     }
 }
 

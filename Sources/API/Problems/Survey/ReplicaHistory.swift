@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 /// The tasks of one slot that should run, as far as the managers have kept them.
@@ -53,9 +54,6 @@ struct ReplicaHistory {
 
 extension ClusterTask {
     var isFailedOrRejected: Bool { status.state == .failed || status.state == .rejected }
-
-    /// The task's creation, or the end of its restart delay.
-    var dueAt: Timestamp { max(meta.createdAt, notBefore ?? .zero) }
 
     var lifetime: Duration { status.timestamp - dueAt }
 

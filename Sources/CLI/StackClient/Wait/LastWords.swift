@@ -58,18 +58,33 @@ extension EngineClient {
         return failure
     }
 
-    /// The end of a task's log under a heading, and the remedy for its failure.
-    func lastWords(of task: Docker.Task) async -> [String] {
+    /// The end of the log of a service's newest task that has run with this image, preferably of one that has failed.
+    package func lastLines(ofService name: String, digest: String?) async -> [String] {
+        let all = (try? await get(["tasks"], EngineClient.filters([("service", name)]), as: [Docker.Task].self)) ?? []
+        let ran = all.filter {
+            $0.Status.ContainerStatus != nil && $0.Spec.ContainerSpec?.Image?.hasSuffix("@\(digest ?? "")") == true
+        }.sorted { $0.CreatedAt < $1.CreatedAt }
+        guard let task = ran.last(where: { $0.Status.State == "failed" }) ?? ran.last else { return [] }
+        return await excerpt(of: task)
+    }
+
+    /// The end of a task's log under a heading.
+    private func excerpt(of task: Docker.Task) async -> [String] {
         // Node.js, Java and .NET print the error before its stack, so only the top frame of each stack is kept.
         func isFrame(_ line: String) -> Bool { line.first?.isWhitespace == true && line.stripped.hasPrefix("at ") }
         let all: [String] = await lastLines(of: task)
         let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
         let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
-        let heading: [String] = log.isEmpty ? [] : ["The last lines of \(task.place):"]
+        return log.isEmpty ? [] : ["The last lines of \(task.place):"] + log
+    }
+
+    /// The end of a task's log under a heading, and the remedy for its failure.
+    func lastWords(of task: Docker.Task) async -> [String] {
+        let log = await excerpt(of: task)
         // A measured cause replaces the usual remedy for a crash or a failed check.
         let isExplained = task.Status.cause == .outOfMemory || task.Status.knownCause == .missingCheck
-        if !isExplained, !task.findings(among: .limits).isEmpty { return heading + log + task.findings(among: .limits) }
-        return heading + log + (task.remedy.map { [$0] } ?? [])
+        if !isExplained, !task.findings(among: .limits).isEmpty { return log + task.findings(among: .limits) }
+        return log + (task.remedy.map { [$0] } ?? [])
     }
 
     private func lastLines(of task: Docker.Task) async -> [String] {

@@ -19,6 +19,7 @@ struct StackUpdate: WaitingCommand {
     @Argument(help: "Services to update") var services: [String]
 
     func run(_ engine: EngineClient) async throws {
+        let before = try await engine.imageCheck(ofStack: stack, asks: false).Services
         let known = try await engine.deployments(ofStack: stack).map(\.ID)
         let names = try await engine.beginUpdate(ofStack: stack, services: services)
         Console.row("Updating \(names.joined(separator: ", "))")
@@ -30,9 +31,25 @@ struct StackUpdate: WaitingCommand {
         // A deployment may fail and yet leave the new image.
         let failed = try await engine.deployments(ofStack: stack).filter { !known.contains($0.ID) && $0.Cause != nil }
         let left = rows.filter { $0.NewerDigest != nil || $0.Error != nil || $0.Skipped != nil }
+        let changed = rows.filter { row in
+            !before.contains { $0.Name == row.Name && $0.RunningDigest == row.RunningDigest }
+        }
+        let passed = rows.filter {
+            !left.contains($0) && (failed.isEmpty || !changed.contains($0) || $0.WayBack != nil)
+        }
+        for row in passed { Console.row("\(row.Name) has the newest \(row.Image)") }
+        if case let watched = changed.filter({ $0.WatchedUntil != nil }).map(\.Name), !watched.isEmpty {
+            Console.row(
+                "The managers watch \(watched.joined(separator: ", ")) for five more minutes, and roll back if tasks keep crashing."
+            )
+        }
         var lines = left.map { "\($0.Name) was not updated: \($0.Error ?? $0.SkippedBecause ?? "see the history")" }
         for end in failed { lines += (end.Log ?? []) + ["\(DeploymentText.state(of: end)): \(end.Message ?? "")"] }
-        if lines.isEmpty { return rows.map { "\($0.Name) has the newest \($0.Image)" }.forEach(Console.row) }
-        throw CommandFailure(lines.joined(separator: "\n") + "\nSee: swarmctl status --since 1h", status: .notReached)
+        if lines.isEmpty { return }
+        for row in rows where !failed.isEmpty && !passed.contains(row) {
+            lines += await engine.lastLines(ofService: row.Name, digest: row.NewerDigest ?? row.RunningDigest)
+        }
+        lines += changed.compactMap(\.WayBack) + ["See: swarmctl status --since 1h"]
+        throw CommandFailure(lines.joined(separator: "\n"), status: .notReached)
     }
 }

@@ -126,12 +126,16 @@ public struct StoredDeployment: Hashable, Sendable {
     /// The failed deployment whose plan it executes again.
     public var retries: DeploymentID?
     public var isOfImageUpdate = false
+    /// The new image of an update, for messages.
+    public var image = ""
 
     public init(id: DeploymentID, stack: String, author: Author) {
         (self.id, self.stack, self.author) = (id, stack, author)
     }
 
     public var isFinished: Bool { phase == .succeeded || phase == .failed }
+    /// Whether it only takes back an image that has failed its probation. It then has no plan.
+    public var endsProbation: Bool { isOfImageUpdate && !hasPlan }
     public var isOfCommit: Bool { !author.commit.isEmpty }
 
     /// Whether it has begun to change the stack, and now neither writes nor runs a hook.
@@ -277,6 +281,8 @@ extension StoredDeployment: StructMessage {
         try coder.field(26, "retries", &retries)
         try coder.field(210, "is_of_image_update", &isOfImageUpdate)
         coder.uses(.imageUpdate, if: isOfImageUpdate)
+        try coder.field(211, "image", &image)
+        coder.uses(.imageProbation, if: !image.isEmpty)
         coder.uses(.deployment, if: true)
     }
 }

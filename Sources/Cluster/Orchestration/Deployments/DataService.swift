@@ -1,4 +1,4 @@
-import ClusterModel
+public import ClusterModel
 import ClusterState
 import Primitives
 
@@ -147,5 +147,5 @@ extension ClusterTables {
 
 extension ServiceSpec {
     /// The longest time for which a rollback waits for a task that starts with data.
-    var dataStartPeriod: Duration { max(startTimeout, task.container.healthcheck?.startPeriod ?? .zero) }
+    public var dataStartPeriod: Duration { max(startTimeout, task.container.healthcheck?.startPeriod ?? .zero) }
 }

@@ -95,7 +95,9 @@ struct DeploymentEnding {
         case .unclaimed, .rollbackFailed: text += "\nThe rollback failed: \(reason)"
         case .restoring, .rolledBack:
             ended.isRolledBack = true
-            let whole = "The stack was rolled back to revision \(deployment.returnTo ?? 0)."
+            let whole =
+                deployment.endsProbation
+                ? "The former image is back." : "The stack was rolled back to revision \(deployment.returnTo ?? 0)."
             text += "\n" + (ended.partialRollback(in: tables) ?? whole)
         }
         if isClaimed { (ended.client, ended.isRolledBack) = (.detached, ending.outcome == .rolledBack) }

@@ -51,8 +51,9 @@ public struct DeploymentUndo: Sendable {
         let wanted = undo.services.filter { spec in
             !spec.isHook || tables.service(named: spec.name).map { !JobProgress($0, in: tables).isOver } ?? false
         }
+        let goal = deployment.endsProbation ? "its former image" : "revision \(target.number) of stack \(stack)"
         let services = try StackRollback.changes(
-            of: stack, to: wanted, forgets: true, message: "rolled back to revision \(target.number) of stack \(stack)",
+            of: stack, to: wanted, forgets: true, message: "rolled back to \(goal)",
             in: tables, now: now, id: { ServiceID(using: &random) })
         if undo.forgets { history.forget(after: target.number) }
         return (VolumeRivals(tables).marking(services), history.changes(in: tables) { RevisionID(using: &random) })

@@ -171,8 +171,8 @@ struct UpdateProgress {
                 }
             } else if let since = memory.seenUnready[task.id] {
                 // An unready task keeps running, so without a deadline the update would wait forever.
-                let deadline =
-                    max(since, startedAt) + (service.failsAtOnce(task) ? .zero : service.spec.startTimeout)
+                let timeout = service.failsAtOnce(task) ? .zero : tables.startTimeout(of: task, in: service)
+                let deadline = max(since, startedAt) + timeout
                 let why =
                     task.status.error.isEmpty
                     ? "the start period ended while \(task.status.message)" : task.status.error

@@ -43,6 +43,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
         volumeFoundAgain, folderFoundAgain, deafVersionStopped, stoppedFirstForRoom, sidecarStarted
     case backupAwaited, drillPassedOver, leaderDiedInRecovery
+    case lateFailureTakenBack, probationOutlivedOutage, leaderDiedInProbation
     case jobTimedOut, relievedBeforeShutdown
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, metLimitOfRestore, startedAfterNamedLoss,

@@ -1,0 +1,156 @@
+public import ClusterModel
+public import ClusterState
+import Deploying
+public import Primitives
+
+/// The times by which the leader judges a new image of a tag.
+public enum ProbationLimits {
+    /// How long an image is watched after its deployment has succeeded.
+    public static let period = Duration.seconds(300)
+    /// How long it may take to listen where its predecessor did.
+    public static let listenTimeout = Duration.seconds(120)
+    /// Crashes of one replica that fail it.
+    public static let crashes = 2
+    /// A predecessor that has crashed within this time says that crashes are not the new image's fault.
+    static let steadyTime = Duration.seconds(3600)
+}
+
+extension Service {
+    /// When the service's last change began, if that only took another image of its tag.
+    public var imageUpdatedAt: Timestamp? {
+        guard let update, let former = previousSpec, [.updating, .paused, .completed].contains(update.state),
+            case let image = spec.task.container.image, former.task.container.image != image,
+            TaggedImage(former.task.container.image).name == TaggedImage(image).name
+        else { return nil }
+        let pinned = PinnedImage(name: image, platforms: spec.task.placement.platforms)
+        return former.running(pinned).isSameRevision(as: spec) ? update.startedAt : nil
+    }
+
+    /// Whether a task of the present version has ended by its program's fault.
+    fileprivate func hasCrashed(_ task: ClusterTask) -> Bool {
+        task.serviceVersion == taskVersion && hasEndedBadly(task) && task.status.state != .rejected
+            && task.status.cause?.isMachineLoss != true && ![.stopped, .networkEnded].contains(task.status.cause)
+    }
+}
+
+/// The evidence about a service whose image is updated.
+extension ClusterTables {
+    /// Why a deployment would stop waiting for the service, as after a crash that is not restarted.
+    public func failureForGood(of service: Service) -> String? {
+        if case .failed(let reason) = Convergence(facts(of: service, for: .blank)).verdict { reason } else { nil }
+    }
+
+    /// The newest error of each replica, as viewers get them.
+    public func problems(of service: Service) -> [String] { facts(of: service, for: .blank).problems(besides: []) }
+
+    /// Whether the service is up, and has not crashed for an hour, or since its deployment.
+    public func isSteady(_ service: Service, now: Timestamp) -> Bool {
+        let deployed = deployments(ofStack: service.spec.stack ?? "").last { deployment in
+            deployment.isFinished && deployment.changes.contains { $0.name == service.spec.name }
+        }
+        let start = max(deployed?.since ?? .zero, now - ProbationLimits.steadyTime)
+        return Convergence(facts(of: service, for: .blank)).verdict == .converged
+            && !tasks(of: service.id).contains { service.hasCrashed($0) && $0.status.timestamp > start }
+    }
+
+    /// The crashed tasks of the present version, oldest first, except for those that may have lacked a dependency.
+    ///
+    /// - Parameter dependencies: the services in its `depends_on`. The stack's database servers count without that.
+    public func ownCrashes(of service: Service, dependencies: [String]) -> [ClusterTask] {
+        let needed = services(ofStack: service.spec.stack ?? "").filter { other in
+            let (spec, isNamed) = (other.spec, dependencies.contains(other.spec.name))
+            return other.id != service.id && !spec.mode.isJob && (isNamed || spec.task.container.runsDatabaseServer)
+        }
+        return tasks(of: service.id).filter { task in
+            service.hasCrashed(task)
+                && (needed.allSatisfy { hasServed($0, since: task.dueAt) } || isMutant("OUTAGE_BLAMED_ON_IMAGE"))
+        }.sorted { $0.creationOrder < $1.creationOrder }
+    }
+
+    /// The leader writes a task when it begins to serve or to listen, and hardly ever after that.
+    private func hasServed(_ service: Service, since time: Timestamp) -> Bool {
+        let wanted = tasks(of: service.id).filter { $0.isActive && $0.status.state != .complete }
+        return wanted.isEmpty
+            || wanted.contains { task in
+                task.status.isFullyServing && task.meta.updatedAt <= time && isReachable(task)
+                    && (task.measuredPorts != [] || service.provenPorts?.ports.isEmpty != false)
+            }
+    }
+
+    private func isReachable(_ task: ClusterTask) -> Bool { task.nodeID.flatMap { nodes[$0] }?.status.state == .ready }
+
+    /// The running tasks of an updated image that have lacked ports of their predecessor for so long.
+    public func deafTasks(of service: Service, for time: Duration = ProbationLimits.listenTimeout, now: Timestamp)
+        -> [(task: ClusterTask, ports: [UInt16])]
+    {
+        guard service.imageUpdatedAt != nil else { return [] }
+        return tasks(of: service.id, desiring: .running).sorted { $0.id < $1.id }.compactMap { task in
+            guard task.serviceVersion == service.taskVersion, isReachable(task), now - task.status.stateSince >= time,
+                case let ports = task.lostPorts(of: service.spec), !ports.isEmpty
+            else { return nil }
+            return (task, ports)
+        }
+    }
+
+    /// Whether an update gives the service only ``ProbationLimits/listenTimeout`` to open its published and routed ports.
+    public func mustListenSoon(_ service: Service) -> Bool {
+        let spec = service.spec
+        let isStated =
+            spec.labels[Readiness.Label.startPeriod.rawValue] != nil
+            || spec.task.container.readiness.map { $0.patience != ModelLimits.startPeriod } == true
+            || spec.task.container.healthcheck?.startPeriod ?? .zero > .zero
+        return !isStated && !mayConvertData(service)
+    }
+
+    /// Whether a service of its stack or its networks writes data: an application migrates a database that it does not mount.
+    public func mayConvertData(_ service: Service) -> Bool {
+        let networks = Set(service.spec.task.networks.map(\.network))
+        return services.sorted.contains { other in
+            (other.spec.stack == service.spec.stack
+                || other.spec.task.networks.contains { networks.contains($0.network) })
+                && DataService(other, in: self, now: .zero) != nil
+        }
+    }
+
+    /// How long the rollout of a service waits for a new task to become ready and to open its ports.
+    func startTimeout(of task: ClusterTask, in service: Service) -> Duration {
+        guard service.imageUpdatedAt != nil, task.isCutOff(at: task.lostPorts(of: service.spec)),
+            deployments(ofStack: service.spec.stack ?? "").contains(where: { deployment in
+                deployment.isOfImageUpdate && !deployment.isFinished
+                    && deployment.changes.contains { $0.name == service.spec.name && $0.holds(for: service.spec) }
+            }), mustListenSoon(service)
+        else { return service.spec.startTimeout }
+        return ProbationLimits.listenTimeout
+    }
+}
+
+extension ClusterTask {
+    /// The task's creation, or the end of its restart delay.
+    public var dueAt: Timestamp { max(meta.createdAt, notBefore ?? .zero) }
+
+    /// Whether one of these ports is published or routed.
+    public func isCutOff(at lost: [UInt16]) -> Bool {
+        !entryPorts(in: status.container).union(ports.map(\.targetPort)).isDisjoint(with: lost)
+    }
+
+    /// The ports of its predecessor at which the running program does not listen.
+    fileprivate func lostPorts(of spec: ServiceSpec) -> [UInt16] {
+        guard let former = predecessorPorts, former.taskVersion < serviceVersion,
+            status.state == .starting || status.state == .running
+        else { return [] }
+        let entry = entryPorts(in: status.container).union(ports.map(\.targetPort))
+        // A node reports no ports of a task from which it keeps the clients, only the cause.
+        if status.statedCause?.awaitsListener == true, measuredPorts ?? [] == [] {
+            let isClosed =
+                status.causeSubject == TaskCause.nowhere
+                || [.loopback, .otherPort, .otherLocalPort].contains(status.statedCause?.listenerFault)
+            return isClosed ? former.ports.filter(entry.contains) : []
+        }
+        guard let open = measuredPorts.map(Set.init)
+        else { return [] }
+        let lost = former.ports.filter { !open.contains($0) }
+        // A program that has kept some ports and exchanged others chooses those at random.
+        if open.isSubset(of: former.ports) || open.isDisjoint(with: former.ports) { return lost }
+        return lost.filter(entry.union(ExposedPorts.ports(in: spec.labels[ExposedPorts.label])).contains)
+    }
+}
