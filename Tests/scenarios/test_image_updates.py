@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import unittest
+from collections.abc import Callable
 from typing import Any
 
 from harness import LabCase, Result, slow, wait_for
@@ -18,6 +19,8 @@ from test_guides import GuideCase
 from test_registries import WITH_ACCOUNT, RegistryCase
 
 EVERY_MINUTE = "* * * * *"
+CRASH_ON_REQUEST = f"{SERVE.removesuffix(' wait')} until [ -e /crash ]; do sleep 0.2; done; {CRASH}"
+DEAF = "trap 'exit 0' TERM; echo 'a bad setting' >&2; sleep 9999 & wait"
 BRIEF = {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "1s"}, "restart_policy": {"delay": "1s"}}
 needs_tools = unittest.skipUnless(
     shutil.which("docker-registry") and shutil.which("restic"), "there is no docker-registry or restic: make test-deps"
@@ -59,6 +62,21 @@ class UpdateCase(LabCase):
     def update(self, **options: Any) -> Result:
         return self.swarmctl("stack", "update", self.name, "web", **options)
 
+    def crash_twice(self, between: Callable[[], object] = lambda: None) -> None:
+        """Ends two tasks of an image with CRASH_ON_REQUEST, one after the other."""
+        ended: list[str] = []
+
+        def running() -> list[dict[str, Any]]:
+            tasks = self.tasks(f"{self.name}_web")
+            return [it for it in tasks if it["Status"]["State"] == "running" and it["ID"] not in ended]
+
+        for then in (between, lambda: None):
+            task = wait_for("a new task", running)[0]
+            self.swarmctl("exec", task["ID"], "touch", "/crash", must_succeed=False)
+            ended.append(task["ID"])
+            wait_for("its successor", lambda: len(ended) == 2 or running())
+            then()
+
     def outdated(self) -> dict[str, Any]:
         (row,) = json.loads(self.swarmctl("stack", "outdated", "--json", self.name).text)["Services"]
         return row
@@ -73,14 +91,19 @@ class UpdateCase(LabCase):
         events = {it["Number"]: it for request in self.hook.accepted() for it in request.json["Events"]}
         return [event for event in events.values() if event.get("Stack") == self.name]
 
-    def await_messages(self, *kinds: str) -> dict[str, Any]:
-        wait_for(f"the messages {kinds}", lambda: len(self.messages()) >= len(kinds), self.messages, seconds=200)
+    def await_notice(self) -> dict[str, Any]:
+        """The update's own message. An outage is a problem, with further messages."""
+        (notice,) = wait_for("the message", lambda: [it for it in self.messages() if it["State"] == "notice"], seconds=400)
+        return notice
+
+    def await_messages(self, *kinds: str, seconds: int = 200) -> dict[str, Any]:
+        wait_for(f"the messages {kinds}", lambda: len(self.messages()) >= len(kinds), self.messages, seconds=seconds)
         self.assertEqual([event["Kind"] for event in self.messages()], list(kinds))
         return self.messages()[-1]
 
 
 class ImageUpdates(UpdateCase):
-    budget_seconds, at_once = 55, 3
+    budget_seconds, at_once = 55, 4
 
     def test_schedule_saves_the_data_and_changes_only_the_image(self) -> None:
         self.publish("one", store(1))
@@ -92,22 +115,40 @@ class ImageUpdates(UpdateCase):
         self.assertIn(f"image: {self.registry.host}/{self.name}:1.1", text)
         # No schedule of this cluster has been due yet, so this one is due at once.
         self.swarmctl("service", "update", "--label-add", f"swarm.auto-update={EVERY_MINUTE}", f"{self.name}_web")
-        self.await_messages("image-updated")
-        self.assertEqual(self.page(), "two")
+        wait_for("the probation", lambda: "WatchedUntil" in self.bed.get("/swarm/outdated", stack=self.name)["Services"][0])
+        self.assertEqual((self.page(), self.messages()), ("two", []))
         (deployment,) = self.deployments()
         self.assertRegex(deployment["Log"][0], f"Saved {self.name}_data on n1")
         spec = self.bed.get(f"/services/{self.name}_web")["Spec"]
         self.assertEqual(spec["Labels"]["swarm.auto-update"], EVERY_MINUTE)
         self.swarmctl("stack", "deploy", "--resolve-image=never", "-c", "compose.yml", self.name)
         self.assertEqual(self.page(), "two")
+        # The deployment has removed the label.
+        self.assertIn("without a verdict", self.await_messages("image-updated")["Summary"])
 
     def test_crashing_image_is_rolled_back_and_marked(self) -> None:
         self.publish("one")
         self.release()
         self.publish(script=CRASH)
-        self.assertEqual(self.update(must_succeed=False).status, 2)
+        result = self.update(must_succeed=False)
+        self.assertEqual(result.status, 2)
+        self.assertIn("error: this release is broken", result.stderr)
         self.assertIn("the former image runs", self.await_messages("image-update-failed")["Summary"])
         self.becomes(self.page, "one")
+        self.assertEqual(self.outdated()["Skipped"], "failed")
+
+    def test_image_that_crashes_after_the_command_goes_back(self) -> None:
+        self.publish("one")
+        self.release()
+        self.publish("two", CRASH_ON_REQUEST)
+        self.assertIn("The managers watch", self.update().stdout)
+        self.crash_twice()
+        notice = self.await_notice()
+        self.assertIn("the former image runs", notice["Summary"])
+        self.becomes(self.page, "one")
+        advised = next(line for line in notice["Details"] if "service logs" in line).split(": swarmctl ")[1]
+        self.assertIn("this release is broken", self.swarmctl(*shlex.split(advised)).output)
+        self.assertIn(f"image: {self.image}", self.swarmctl("status", "--since", "1h", must_succeed=False).text)
         self.assertEqual(self.outdated()["Skipped"], "failed")
 
     def test_hundred_services_cost_thirty_requests(self) -> None:
@@ -205,8 +246,7 @@ class UpdatesWithData(UpdateCase):
         self.release_with_data()
         self.publish(script=store(2, then=CRASH))
         self.assertEqual(self.update(must_succeed=False, seconds=400).status, 2)
-        # The outage is a problem, with messages of its own.
-        (message,) = wait_for("the message", lambda: [it for it in self.messages() if it["State"] == "notice"])
+        message = self.await_notice()
         self.assertIn("does not run either", message["Summary"])
         advised = next(line for line in message["Details"] if "stack restore" in line).split(": swarmctl ")[1]
         self.swarmctl(*shlex.split(advised))
@@ -270,8 +310,105 @@ class UpdatesWithData(UpdateCase):
 
 
 @slow
+class Probations(UpdateCase):
+    budget_seconds, at_once = 420, 6
+
+    def problems(self) -> str:
+        """Those of this test's stack, as text."""
+        problems = json.loads(self.swarmctl("status", "--json", must_succeed=False).stdout)["Problems"]
+        return json.dumps([problem for problem in problems if self.name in json.dumps(problem)])
+
+    def await_problem(self, *texts: str) -> None:
+        wait_for(f"{texts}", lambda: all(text in self.problems() for text in texts), self.problems, seconds=200)
+
+    def test_sound_image_is_announced_at_the_end(self) -> None:
+        self.publish("one")
+        self.release()
+        self.publish("two")
+        self.update()
+        self.assertEqual(self.messages(), [])
+        self.assertNotIn("verdict", self.await_messages("image-updated", seconds=400)["Summary"])
+
+    def test_closed_port_goes_back_after_two_minutes(self) -> None:
+        self.publish("one")
+        self.release()
+        self.publish(script=DEAF)
+        result = self.update(must_succeed=False, seconds=200)
+        self.assertEqual(result.status, 2)
+        self.assertIn("a bad setting", result.stderr)
+        self.becomes(self.page, "one")
+
+    def test_closed_port_with_data_is_a_problem_and_keeps_its_time(self) -> None:
+        self.publish("one", store(1))
+        self.release(top={"volumes": {"data": {}}}, volumes=["data:/data"])
+        newer = self.publish(script=store(2, then=DEAF))
+        self.spawn(self.command("swarmctl", "stack", "update", self.name, "web"))
+        self.await_problem("does not listen at port 80", "service rollback")
+        self.await_messages("update-failed")
+        self.assertEqual(self.outdated()["RunningDigest"], newer)
+        self.swarmctl("stack", "cancel", self.name)
+
+    def test_closed_port_that_is_not_published_is_a_problem_and_stays(self) -> None:
+        self.publish("one")
+        self.release(ports=[])
+        newer = self.publish(script=DEAF)
+        self.update()
+        self.await_problem("does not listen at port 80", "service rollback")
+        self.assertIn("no longer listens at port 80; the new image stays", self.await_notice()["Summary"])
+        self.assertEqual(self.outdated()["RunningDigest"], newer)
+
+    def test_failing_route_names_the_update(self) -> None:
+        self.publish("one")
+        self.release(ports=[], **{"x-http": {"host": f"{self.name}.test", "port": 80}})
+        answer = r"printf 'HTTP/1.1 500 Broken\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'"
+        self.publish(script=f"trap 'exit 0' TERM; nc -ll -p 80 -e sh -c \"read line; {answer}; sleep 1\" & wait")
+        self.update()
+
+        def visited() -> str:
+            for _ in range(10):
+                self.bed.request("n1", 80, "/", seconds=2, Host=f"{self.name}.test")
+            return self.problems()
+
+        wait_for("the problem", lambda: "its last change was the update" in visited(), self.problems)
+        self.await_problem("route-failing", "service rollback")
+
+    def test_failure_names_what_has_its_new_image(self) -> None:
+        other = f"{self.name}-jobs:1.0"
+        self.publish("one")
+        self.registry.publish(other)
+        services = {"web": self.image, "jobs": f"{self.registry.host}/{other}"}
+        self.release(top={"services": {key: {"image": image, "deploy": BRIEF} for key, image in services.items()}})
+        self.publish(script=CRASH)
+        self.registry.publish(other)
+        way_back = f"swarmctl service rollback {self.name}_jobs"
+        self.fails_with(way_back, self.swarmctl, "stack", "update", self.name, "web", "jobs")
+        self.assertIn(way_back, self.await_notice()["Details"][-1])
+        self.swarmctl(*way_back.split()[1:])
+
+
+@slow
+class ProbationsWithoutLeader(UpdateCase):
+    managers, workers, budget_seconds = 3, 1, 200
+
+    def test_the_next_leader_counts_on(self) -> None:
+        def change_leader() -> None:
+            leader = self.bed.await_leader()
+            self.kill(leader)
+            self.bed.await_leader(other_than=leader)
+            self.start(leader)
+
+        self.publish("one")
+        self.release(deploy=BRIEF | {"placement": {"constraints": ["node.role == worker"]}})
+        self.publish("two", CRASH_ON_REQUEST)
+        self.update()
+        self.crash_twice(between=change_leader)
+        self.assertIn("the former image runs", self.await_notice()["Summary"])
+        self.becomes(self.page, "one")
+
+
+@slow
 class UpdatesUnderLoad(UpdateCase):
-    managers, budget_seconds = 3, 400
+    managers, budget_seconds = 3, 800
 
     def kill_leader(self, count: int) -> None:
         """Kills it during the update with this number, and starts it again."""
@@ -293,7 +430,7 @@ class UpdatesUnderLoad(UpdateCase):
         load = visitors(self.bed, 20, f"{self.port}/index.html", Diary())
         self.publish("two")
         self.kill_leader(1)
-        self.await_messages("image-updated")
+        self.await_messages("image-updated", seconds=500)
         self.publish(script=f"sleep 3; {CRASH}")
         self.kill_leader(2)
         self.await_messages("image-updated", "image-update-failed")

@@ -28,7 +28,7 @@ import Testing
         try world.add("worker") { $0.mode = .replicated(2) }
         try world.add("manual", schedule: nil)
         var expected = try world.spec("shop_worker")
-        try publish("two", seconds: 200)
+        try publish("two", seconds: 420)
         expected.task.container.image = "\(Self.web)@sha256:two"
         #expect(try world.spec("shop_worker") == expected)
         #expect(world.running("shop_web") == "two" && world.running("shop_manual") == "one")
@@ -54,7 +54,7 @@ import Testing
         try publish("rebuilt")
         #expect(world.running("shop_web") == "one" && world.hold("shop_web") == .database)
         try world.request(["web"])
-        try world.pass(seconds: 40)
+        try world.pass(seconds: 340)
         #expect(world.running("shop_web") == "rebuilt" && world.notices.map(\.kind) == [.failed, .updated])
     }
 
@@ -201,7 +201,7 @@ import Testing
         try world.pass(seconds: 10)
         #expect(world.asked.count == 1 && world.tables.imageUpdates.images.map(\.fault) == ["too many requests"])
         world.jump(.seconds(100))
-        try world.pass(seconds: 40)
+        try world.pass(seconds: 340)
         #expect(world.running("shop_web") == "two" && world.notices.count == 1)
     }
 
@@ -260,6 +260,8 @@ import Testing
         try world.pass(seconds: 120)
         world.jump(.seconds(300))
         try world.pass(seconds: 180)
+        world.jump(ProbationLimits.period)
+        try world.pass(seconds: 2)
 
         let deployed = world.log.filter { $0.hasPrefix("deploy") }
         #expect(!deployed.isEmpty && Set(deployed).count == deployed.count, "\(world.log)")

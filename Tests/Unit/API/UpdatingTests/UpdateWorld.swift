@@ -21,8 +21,12 @@ struct UpdateWorld {
     private var updater = ImageUpdater()
     private var loops: [any ControlLoop] = []
 
-    /// The digests of the images, by their full names. Tasks crash if theirs begins with `bad`.
+    /// The digests of the images, by their full names. Tasks crash at once if theirs begins with `bad`, and after 20 s
+    /// if it begins with `late`. With `deaf`, they do not open ``ports``.
     var digests: [String: String] = [:]
+    var ports: [UInt16] = []
+    /// The tasks of these services end with this cause two seconds after each start.
+    var faults: [String: TaskCause] = [:]
     var tags: [String] = []
     var platforms = [Platform(architecture: "amd64", os: "linux")]
     /// Replaces all answers.
@@ -51,6 +55,12 @@ struct UpdateWorld {
             status: NodeStatus(state: .ready, address: "192.0.2.1"))
         try apply([.create(.cluster(cluster)), .create(.node(node))])
         elect()
+    }
+
+    mutating func addNetwork() throws -> NetworkID {
+        let id = NetworkID(value: 9)
+        try apply([.create(.network(Network(id: id, spec: NetworkSpec(name: "shop_default"))))])
+        return id
     }
 
     mutating func elect() {
@@ -184,6 +194,15 @@ struct UpdateWorld {
     private mutating func runAgent() throws {
         for task in tables.tasks.sorted where task.status.state >= .assigned && !task.status.state.isTerminal {
             var status = TaskStatus(state: .running, timestamp: now, isServing: true)
+            let (image, age) = (task.spec.container.image, task.status.state == .running ? now - task.status.timestamp : .zero)
+            let fault = age >= .seconds(20) && image.contains("sha256:late") ? .nonZeroExit : faults[task.serviceName]
+            if !ports.isEmpty {
+                status.container = .blank
+                status.container?.listeningPorts = image.contains("sha256:deaf") ? [] : ports
+            }
+            if image.contains("sha256:deaf"), !task.entryPorts(in: nil).isEmpty {
+                status.statedCause = Cause(TaskCause.portClosed, subject: TaskCause.nowhere)
+            }
             if task.desiredState > .running {
                 status = TaskStatus(state: .shutdown, timestamp: now)
             } else if task.spec.container.image.contains("sha256:lost") {
@@ -193,6 +212,9 @@ struct UpdateWorld {
                 status = TaskStatus(state: .ready, timestamp: now)
             } else if task.spec.container.image.contains("sha256:bad") {
                 status = TaskStatus(state: .failed, timestamp: now, error: "task: non-zero exit (1)")
+            } else if let fault, age >= .seconds(2) {
+                status = TaskStatus(state: .failed, timestamp: now, error: "task: non-zero exit (1)")
+                status.cause = fault
             } else if task.isOfJob {
                 status = TaskStatus(state: .complete, timestamp: now)
             }
