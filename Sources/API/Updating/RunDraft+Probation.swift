@@ -1,5 +1,5 @@
 public import ClusterModel
-public import ClusterState
+import ClusterState
 import Orchestration
 import Primitives
 
