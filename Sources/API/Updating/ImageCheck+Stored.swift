@@ -15,6 +15,8 @@ extension ImageCheck {
             (row.Stack, row.RunningDigest) = (image.service.spec.stack, image.record.image.digestPart)
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
             (row.AutoUpdate, row.TooManyTags) = (image.service.spec.updateSchedule?.text, image.hasTooManyTags)
+            (row.NewMajorImage, row.UncomparedBecause) = (image.newMajorImage, image.uncomparedBecause)
+            row.NewMajorWarning = image.majorWarning
             if image.newerDigest != nil || image.questions.isEmpty || image.hold == .unfinished {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.reason)
             }

@@ -27,12 +27,7 @@ extension ImageUpdater {
         let due = images.filter { $0.newerDigest != nil && $0.record.fault.isEmpty }
             .filter { run.isScheduled ? $0.hold == nil : $0.hold?.isFirm != true }
         let isLate = max(now - run.since, run.since - now) >= ImageUpdateLimits.runTime
-        guard let group = Self.firstGroup(of: due) else {
-            let retries = run.isScheduled && !isLate && images.contains { lookups[$0.name]?.retryAt != nil }
-            if retries { return draft.write.cluster == cluster ? nil : .store(draft.write) }
-            draft.run.services = []
-            return draft.stored()
-        }
+        guard let group = Self.firstGroup(of: due) else { return finish(images, &draft, isLate: isLate) }
         if isLate {
             let time = ImageUpdateLimits.runTime.inWords.lowercased()
             return draft.skip(group, "other deployments, restores or backups have taken \(time)", &random)

@@ -4,6 +4,15 @@ public enum ImageUpdateLimits {
     public static let requestedCheckTime = Duration.seconds(30)
     public static let regularCheckTime = Duration.seconds(300)
     static let requestsPerRegistry = 4
+    /// A registry counts as down once so many of its repositories have failed, without an answer in between.
+    static let failingRepositories = 3
+    /// A higher tag is a stray if its image is so much older. Maintained versions are rebuilt in any order.
+    static let strayAge = Duration.seconds(180 * 86_400)
+    /// The build times that one list of tags may ask for.
+    static let measuredTags = 8
+    /// The pulls for build times, at each registry and in each period. Docker Hub allows 100 without an account.
+    static let measuringPulls = 20
+    static let measuringPeriod = Duration.seconds(6 * 3600)
     static let longestRetryAfter = Duration.seconds(86_400)
     /// The least time before a registry without an answer is asked again: for a check, and for a scheduled run.
     static let checkRetry = Duration.seconds(3600)

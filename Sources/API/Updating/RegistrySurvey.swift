@@ -8,33 +8,59 @@ public struct RegistryQuestion: Hashable, Sendable {
     }
 
     public var subject: Subject
-    /// With its registry. For tags it is the repository, and for platforms it has a digest.
+    /// With its registry. For platforms it has a digest.
     public var image: String
     /// To be tried in order; empty for anonymous access.
     public var accounts: [RegistryAuth]
 
-    var registry: String { RegistryLogin.registry(ofImage: image) }
+    public var registry: String { RegistryLogin.registry(ofImage: image) }
+
+    /// The next image whose build time the answer about these tags needs; nil once the answer is complete.
+    public func unmeasured(among tags: [String], built: [String: Timestamp?]) -> (tag: String, image: String)? {
+        let (repository, own) = WatchedImage.split(image)
+        guard built.count < ImageUpdateLimits.measuredTags else { return nil }
+        return VersionTag(own)?.compare(with: tags, built: built).unmeasured.map { ($0, "\(repository):\($0)") }
+    }
+}
+
+/// Limits the pulls that checks spend on build times, because they count against a user's quota.
+public struct PullAllowance: Sendable {
+    private var periods: [String: (end: Timestamp, left: Int)] = [:]
+
+    public init() {}
+
+    public mutating func take(at registry: String, now: Timestamp) -> Bool {
+        periods = periods.filter { now < $0.value.end }
+        let (end, left) =
+            periods[registry] ?? (now + ImageUpdateLimits.measuringPeriod, ImageUpdateLimits.measuringPulls)
+        periods[registry] = (end, max(0, left - 1))
+        return left > 0
+    }
+
+    public mutating func exhaust(at registry: String) { periods[registry]?.left = 0 }
 }
 
 public enum RegistryAnswer: Hashable, Sendable {
     case digest(String)
-    case tags([String]), tooManyTags
+    /// With the build times that ``RegistryQuestion/unmeasured(among:built:)`` has asked for.
+    case tags([String], built: [String: Timestamp?] = [:])
+    case tooManyTags
     case platforms([Platform])
     /// The registry lacks the image, or refuses the accounts.
     case refused(String)
-    /// The registry is down or slow, or limits requests.
-    case unavailable(String, retryAfter: Duration?)
+    /// The registry is down or slow, or limits requests. The status is that of its HTTP response, if it sent one.
+    case unavailable(String, retryAfter: Duration?, status: UInt? = nil)
 
     var fault: String? {
         switch self {
-        case .refused(let text), .unavailable(let text, _): text
+        case .refused(let text), .unavailable(let text, _, _): text
         case .digest, .tags, .tooManyTags, .platforms: nil
         }
     }
 
     /// The time until the question is worth repeating; nil unless the registry is unavailable.
     func delay(atLeast minimum: Duration) -> Duration? {
-        guard case .unavailable(_, let asked) = self else { return nil }
+        guard case .unavailable(_, let asked, _) = self else { return nil }
         return min(max(minimum, asked ?? .zero), ImageUpdateLimits.longestRetryAfter)
     }
 }
@@ -48,7 +74,10 @@ public struct RegistrySurvey: Sendable {
     public private(set) var pauses: Pauses
     private var open: [RegistryQuestion]
     private var responsive: Set<String> = []
-    private var outages: [String: RegistryAnswer] = [:]
+    /// By registry: the repositories that have failed since the last round in which it answered.
+    private var failing: [String: Set<String>] = [:]
+    private var answeredInRound: Set<String> = []
+    private var outages: Set<String> = []
     private let deadline: Timestamp
 
     /// - Parameter deadline: no round begins after it.
@@ -62,6 +91,8 @@ public struct RegistrySurvey: Sendable {
     /// The questions to ask at the same time, each for ``record(_:to:now:)``. Empty once all have an answer.
     public mutating func nextRound(now: Timestamp) -> [RegistryQuestion] {
         var (round, left, counts) = ([RegistryQuestion](), [RegistryQuestion](), [String: Int]())
+        for registry in answeredInRound { failing[registry] = nil }
+        answeredInRound = []
         for question in open {
             let registry = question.registry
             let limit = responsive.contains(registry) ? ImageUpdateLimits.requestsPerRegistry : 1
@@ -83,7 +114,10 @@ public struct RegistrySurvey: Sendable {
             let text = "registry \(registry) wants no requests for \((end - now).inWords.lowercased())"
             return .unavailable(text, retryAfter: end - now)
         }
-        if let outage = outages[registry] { return outage }
+        if outages.contains(registry) || failing[registry, default: []].count >= ImageUpdateLimits.failingRepositories {
+            // The failed answer names its image, which the users of other stacks must not learn.
+            return .unavailable("registry \(registry) is down or slow, or limits requests", retryAfter: nil)
+        }
         if now < deadline { return nil }
         return .unavailable("registry \(registry) is too slow for all requests of one check", retryAfter: nil)
     }
@@ -91,12 +125,13 @@ public struct RegistrySurvey: Sendable {
     public mutating func record(_ answer: RegistryAnswer, to question: RegistryQuestion, now: Timestamp) {
         let registry = question.registry
         answers[question] = answer
-        guard case .unavailable(_, let asked) = answer else {
+        guard case .unavailable(_, let asked, let status) = answer else {
             responsive.insert(registry)
+            answeredInRound.insert(registry)
             return
         }
-        // The answer names its image, which the users of other stacks must not learn.
-        outages[registry] = .unavailable("registry \(registry) is down or slow, or limits requests", retryAfter: asked)
+        failing[registry, default: []].insert(WatchedImage.split(question.image).repository)
+        if status == 429 || status == nil && !responsive.contains(registry) { outages.insert(registry) }
         if asked != nil, let delay = answer.delay(atLeast: .zero) { pauses[registry] = now + delay }
     }
 }

@@ -37,6 +37,7 @@ public struct WatchedImage: Sendable {
     private let formerDigests: Set<String>
     private let isChecked: Bool
     var hasTooManyTags = false
+    private var doubt: String?
 
     /// Nil for a preview, and for the temporary job of a hook or command.
     public init?(_ service: Service, in tables: ClusterTables) {
@@ -93,6 +94,19 @@ public struct WatchedImage: Sendable {
     /// The image's names with the newer tags.
     public var newerImages: [String] { record.newerTags.map { "\(Self.split(tag).repository):\($0)" } }
 
+    /// The one of ``newerImages`` that has another major version. It is shown, but never advised.
+    public var newMajorImage: String? {
+        let (own, newest) = (VersionTag(Self.split(tag).tag), record.newerTags.last.flatMap(VersionTag.init))
+        return newest.flatMap { own?.hasOtherMajor(than: $0) } == true ? newerImages.last : nil
+    }
+
+    /// Why ``newerImages`` may be incomplete. A tag without a digit, such as `latest`, names no release.
+    var uncomparedBecause: String? {
+        if hasTooManyTags { return "its repository has too many tags" }
+        let isUnreadable = isChecked && question(.tags) == nil && Self.split(tag).tag.contains(where: \.isNumber)
+        return isUnreadable ? "its tag is not a version number" : doubt
+    }
+
     /// Why a scheduled update skips the service; nil if it takes a newer digest.
     var hold: ImageHold? {
         let isUnreadable = service.spec.labels[ImageUpdates.label] != nil && service.spec.updateSchedule == nil
@@ -111,7 +125,7 @@ public struct WatchedImage: Sendable {
         return isDatabase && record.verdict == .failed ? .database : nil
     }
 
-    private static func split(_ tagged: String) -> (repository: String, tag: String) {
+    static func split(_ tagged: String) -> (repository: String, tag: String) {
         guard let colon = tagged.lastIndex(of: ":"), !tagged[colon...].contains("/") else { return (tagged, "latest") }
         return (String(tagged[..<colon]), String(tagged[colon...].dropFirst()))
     }
@@ -124,11 +138,10 @@ public struct WatchedImage: Sendable {
 
     /// Nil if no registry is to be asked.
     func question(_ subject: RegistryQuestion.Subject) -> RegistryQuestion? {
-        let (repository, own) = Self.split(fullName)
         let image: String? =
             switch subject {
             case .digest: fullName
-            case .tags: VersionTag(own) == nil ? nil : repository
+            case .tags: VersionTag(Self.split(tag).tag) == nil ? nil : fullName
             case .platforms: newerDigest.map { "\(fullName)@\($0)" }
             }
         guard isChecked, let image else { return nil }
@@ -144,7 +157,9 @@ public struct WatchedImage: Sendable {
         for answer in own {
             switch answer {
             case .digest(let digest): record.digest = digest == record.image.digestPart ? "" : digest
-            case .tags(let tags): record.newerTags = VersionTag(Self.split(tag).tag)?.successors(among: tags) ?? []
+            case .tags(let tags, let built):
+                let found = VersionTag(Self.split(tag).tag)?.compare(with: tags, built: built)
+                (record.newerTags, doubt) = (found?.newer ?? [], found?.doubt)
             case .tooManyTags: hasTooManyTags = true
             case .platforms, .refused, .unavailable: break
             }
@@ -153,7 +168,7 @@ public struct WatchedImage: Sendable {
         if let digest = newerDigest, digest != record.judged, formerDigests.contains(digest), digestHold == nil {
             (record.judged, record.verdict) = (digest, .left)
         }
-        let findings = [record.digest] + record.newerTags
+        let findings = [record.digest, outageMark] + record.newerTags
         record.announced.removeAll { !findings.contains($0) }
     }
 }

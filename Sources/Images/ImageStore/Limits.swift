@@ -93,7 +93,10 @@ enum ImageStoreLimits {
     static let maximumCheckedTags = 100_000
     static let checkTimeout = Duration.seconds(10)
     static let tagCheckTimeout = Duration.seconds(25)
-    static let longestCheckPause = Duration.seconds(2)
+    static let longestCheckPause = Duration.seconds(5)
+    static let rememberedBuildTimes = 2_000
+    /// Reproducible builds state a time in 1970 or 1980, so a time before 2001 says nothing.
+    static let earliestBuildTime = Duration.seconds(1_000_000_000)
     static let maximumTagListBytes = 4 << 20
     /// How long to cache whether a host name resolves into an insecure network.
     static let addressLifetimeSeconds: Int64 = 60

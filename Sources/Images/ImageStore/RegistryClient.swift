@@ -61,7 +61,7 @@ final class RegistryClient: Sendable {
         var stored: Set<ContentDigest> = []
         /// The longest `Retry-After` of a rate limit that a request waits for.
         var patience = ImageStoreLimits.maximumRetryAfter
-        /// Set for a check, which ends at any rate limit, and at a longer `Retry-After` than this.
+        /// Set for a check, which ends at a longer `Retry-After` than this.
         var longestPause: Duration?
 
         init(_ reference: ImageReference, _ credentials: RegistryCredentials?) {
@@ -86,7 +86,7 @@ final class RegistryClient: Sendable {
         /// Whether to repeat a request after a transient error. A mirror is not waited for: the registry comes next.
         func waits(after error: RegistryError, hasProgressed: Bool) -> Bool {
             if mirror != nil { return hasProgressed }
-            if let longestPause, error.isRateLimit || error.retryAfter ?? .zero > longestPause { return false }
+            if let longestPause, error.retryAfter ?? .zero > longestPause { return false }
             return !error.isRateLimit || (error.retryAfter ?? .zero) <= patience
         }
     }
@@ -117,6 +117,8 @@ final class RegistryClient: Sendable {
     /// Holds the manifests of ``Target/stored``.
     let blobs: BlobStore?
     let recent = Mutex(RecentManifests())
+    /// The build times of the images that checks have measured, by the digests of their tags.
+    let buildTimes = Mutex<[ContentDigest: Timestamp?]>([:])
     private let state = Mutex(State())
 
     init(

@@ -105,6 +105,32 @@ extension RegistryClient {
         }
     }
 
+    /// When an image was built; nil if that is unknown. Each digest costs one pull, which `mayPull` must allow.
+    func buildTime(of name: ImageReference, at target: Target, mayPull: () -> Bool) async throws -> Timestamp? {
+        let headers = try await retrying(at: target) {
+            try await askForManifest(.HEAD, name.manifestName, of: target).headers
+        }
+        guard let digest = headers.first(name: "docker-content-digest").flatMap({ ContentDigest($0) }) else {
+            return nil
+        }
+        if let known = buildTimes.withLock({ $0[digest] }) { return known }
+        guard mayPull() else { return nil }
+        var document: ManifestDocument? = try await manifest("\(digest)", of: target).document
+        if case .list(let list, _)? = document {
+            document = try await image(for: .host, in: list, of: target)?.document
+        }
+        var time: Timestamp?
+        if case .image(let image, _)? = document {
+            let created = try ImageConfig(decoding: try await configuration(image.config, of: target)).created
+            time = created.flatMap { $0 - Timestamp.zero < ImageStoreLimits.earliestBuildTime ? nil : $0 }
+        }
+        buildTimes.withLock { [time] in
+            if $0.count >= ImageStoreLimits.rememberedBuildTimes { $0 = [:] }
+            $0[digest] = .some(time)
+        }
+        return time
+    }
+
     func configuration(_ descriptor: ContentDescriptor, of target: Target) async throws -> [UInt8] {
         try await retrying(at: target) {
             let request = RegistryRequest(method: .GET, location: "/v2/\(target.repository)/blobs/\(descriptor.digest)")

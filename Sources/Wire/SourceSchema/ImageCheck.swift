@@ -15,6 +15,11 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         public var NewerDigest: String?
         /// The image's names with newer versions, oldest first.
         public var NewerImages: [String] = []
+        /// The one of ``NewerImages`` that has another major version, and two sentences on its risk for data.
+        public var NewMajorImage: String?
+        public var NewMajorWarning: String?
+        /// Why ``NewerImages`` may be incomplete, as a clause.
+        public var UncomparedBecause: String?
         public var TooManyTags = false
         public var AutoUpdate: String?
         /// Why no update takes ``NewerDigest``, or why the image is never checked: a fixed word, and a clause.

@@ -20,8 +20,9 @@ extension Advice {
             let moved = advice(.newerImage, "Tags of \(subject) have newer images") {
                 $0.awaitsUser ? "\($0.name): \($0.tag)" : nil
             }
-            let newer = advice(.newerTag, "Images of \(subject) have newer versions") {
-                $0.newerImages.isEmpty ? nil : "\($0.name): \($0.newerImages.joined(separator: ", "))"
+            let newer = advice(.newerTag, "Images of \(subject) have newer versions") { image in
+                let texts = image.newerImages.map { ($0 == image.newMajorImage ? image.majorWarning : nil) ?? $0 }
+                return texts.isEmpty ? nil : "\(image.name): \(texts.joined(separator: "; "))"
             }
             let unchecked = advice(.uncheckedImage, "Images of \(subject) could not be checked") {
                 $0.record.fault.isEmpty ? nil : "\($0.name): \($0.tag)"

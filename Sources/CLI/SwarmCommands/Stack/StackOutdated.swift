@@ -9,7 +9,7 @@ struct StackOutdated: EngineCommand {
         commandName: "outdated", abstract: "Show the services whose images have newer versions",
         discussion: """
             A manager asks the registries whether each tag means another image now, and for newer tags of the same shape. \
-            Nothing is changed. The exit code is 1 if a registry gave no answer.
+            A new major version is shown, but not advised. Nothing is changed. The exit code is 1 if a registry gave no answer.
 
             EXAMPLE: swarmctl stack outdated shop
             """)
@@ -38,8 +38,11 @@ extension ImageCheck {
         let unchecked = Services.filter { $0.NewerDigest == nil && $0.Skipped != nil }
         var notes = unchecked.map { "Updates skip \($0.Name): \($0.SkippedBecause ?? "")." }
         notes += Services.filter(\.TooManyTags).map { "\($0.Image) has too many tags to look for newer ones." }
+        notes += Services.filter { !$0.TooManyTags }.compactMap { row in
+            row.UncomparedBecause.map { "Cannot compare \(row.Image) of \(row.Name) with other tags: \($0)." }
+        }
         guard !outdated.isEmpty else {
-            let isComplete = Services.allSatisfy { $0.Error == nil }
+            let isComplete = Services.allSatisfy { $0.Error == nil && $0.UncomparedBecause == nil && !$0.TooManyTags }
             return (isComplete ? ["No service has a newer image."] : []) + notes
         }
         let rows = outdated.map { row -> [String] in
@@ -61,7 +64,7 @@ extension ImageCheck.Service {
     }
 
     fileprivate var remedies: [String] {
-        var (images, lines) = (Array(NewerImages.prefix(1)), [String]())
+        var (images, lines) = (Array(NewerImages.filter { $0 != NewMajorImage }.prefix(1)), [String]())
         if let digest = NewerDigest, Stack == nil || Skipped == "pinned" {
             images.insert("\(Image)@\(digest)", at: 0)
         } else if let reason = SkippedBecause {
@@ -72,6 +75,6 @@ extension ImageCheck.Service {
             let update = Docker.Remedy("", "swarmctl", "service", "update", "--image", image, Name).Command
             lines.append("To move \(Name) on" + (Stack == nil ? ": \(update)" : ", deploy it with: image: \(image)"))
         }
-        return lines
+        return lines + (NewMajorWarning.map { ["\(Name): \($0)"] } ?? [])
     }
 }

@@ -6,10 +6,11 @@ import Primitives
 import Synchronization
 import Updating
 
-/// The shell of ``RegistrySurvey``. All checks of this node share its pauses.
+/// The shell of ``RegistrySurvey``. All checks of this node share its pauses and its allowance of pulls.
 final class ImageChecker: ImageCheckPort {
     private let images: ImageAdapter
     private let pauses = Mutex<RegistrySurvey.Pauses>([:])
+    private let pulls = Mutex(PullAllowance())
 
     init(images: ImageAdapter) { self.images = images }
 
@@ -38,7 +39,9 @@ final class ImageChecker: ImageCheckPort {
             do { return try await ask(question, as: accounts.popFirst()) } catch let refusal as RegistryRefusal {
                 let (code, text) = (refusal.failure.code, refusal.failure.description)
                 if code == .resourceExhausted, question.subject == .tags { return .tooManyTags }
-                if code == .unavailable { return .unavailable(text, retryAfter: refusal.retryAfter) }
+                if code == .unavailable {
+                    return .unavailable(text, retryAfter: refusal.retryAfter, status: refusal.status)
+                }
                 if accounts.isEmpty || code != .unauthenticated && code != .permissionDenied { return .refused(text) }
             } catch { return .refused("\(error)") }
         }
@@ -49,7 +52,23 @@ final class ImageChecker: ImageCheckPort {
         let credentials = account.flatMap { APICredentials(username: $0.username, password: $0.password).forStore }
         switch question.subject {
         case .digest: return .digest(try await store.checkDigest(of: name, as: credentials))
-        case .tags: return .tags(try await store.checkTags(of: name, as: credentials))
+        case .tags:
+            let tags = try await store.checkTags(of: name, as: credentials)
+            var built: [String: Timestamp?] = [:]
+            while let (tag, image) = question.unmeasured(among: tags, built: built) {
+                // The list of tags is an answer even without build times.
+                built[tag] = .some(nil)
+                do {
+                    let time = try await store.checkBuildTime(of: ImageReference(parsing: image), as: credentials) {
+                        self.pulls.withLock { $0.take(at: question.registry, now: Clock.wallTime) }
+                    }
+                    built[tag] = .some(time)
+                } catch let refusal as RegistryRefusal where refusal.failure.code == .unavailable {
+                    if refusal.status == 429 { pulls.withLock { $0.exhaust(at: question.registry) } }
+                    break
+                } catch { continue }
+            }
+            return .tags(tags, built: built)
         case .platforms:
             // An index lists its attestations with the OS "unknown".
             let found = try await store.checkPlatforms(of: name, as: credentials).filter { $0.os != "unknown" }

@@ -43,34 +43,48 @@ import Testing
         #expect(survey.nextRound(now: now).isEmpty && survey.answers.count == questions.count)
     }
 
-    @Test(arguments: [
-        ("16.3-alpine", "16.10-alpine 17.0-alpine"), ("16.3", "17.1"), ("16", "17"), ("v1.9.0", "v1.10.0"),
-        ("3", "17"), ("4.6.0", "4.6.1"), ("24.04", "24.10 25.04"), ("app-2", "app-3"), ("20230101", "20240329"),
-        ("17.0-alpine", ""), ("latest", ""), ("arm32v7-latest", ""), ("1.2-arm32v7", ""),
-    ])
-    func `A newer tag has the shape of the running one`(running: String, newer: String) {
-        let all =
-            "16 17 17rc1 18beta1 16.2-alpine 16.4-alpine 16.10-alpine 17.0-alpine 17.1 v1.10.0 20240329 4.6.1 20.04.1 "
-            + "app-3 arm64v8-latest 1.3-arm64v8 latest " + (running == "24.04" ? "24.10 25.04" : "")
-        let found = VersionTag(running)?.successors(among: all.split(separator: " ").map { String($0) }) ?? []
-        #expect(found.joined(separator: " ") == newer)
-    }
-
-    @Test func `No two tags follow each other`() {
-        var random = SeededRandom(seed: 3)
-        let letters = Array("0019..-_va")
-        let tags = (0..<400).map { _ in
-            String(
-                (0..<Int.random(in: 1...5, using: &random)).map { _ in letters[Int.random(in: 0..<10, using: &random)] }
-            )
-        }
-        var count = 0
-        for tag in tags.prefix(100) {
-            for newer in VersionTag(tag)?.successors(among: tags) ?? [] {
-                count += 1
-                #expect(newer != tag && VersionTag(newer)?.successors(among: [tag]) == [], "\(tag), \(newer)")
+    /// Answers with this trouble for the repositories with these numbers at `a.test`, and returns those without a digest.
+    private func unchecked(_ broken: Set<Int>, status: UInt?) -> (numbers: [Int], requests: Int) {
+        let all = (1...12).map { RegistryQuestion(subject: .digest, image: "a.test/\($0):1", accounts: []) }
+        var (survey, requests) = (RegistrySurvey(all, pauses: [:], deadline: now + .seconds(30)), 0)
+        while case let round = survey.nextRound(now: now), !round.isEmpty {
+            requests += round.count
+            for question in round {
+                let isBroken = broken.contains { all[$0 - 1] == question }
+                let answer: RegistryAnswer =
+                    isBroken ? .unavailable("broken", retryAfter: nil, status: status) : .digest("sha256:1")
+                survey.record(answer, to: question, now: now)
             }
         }
-        #expect(count > 10)
+        return ((1...12).filter { survey.answers[all[$0 - 1]]?.fault != nil }, requests)
+    }
+
+    @Test(arguments: [[1], [1, 2], [3, 4, 5], [2, 7, 12]])
+    func `A repository that fails spoils no other`(broken: [Int]) {
+        #expect(unchecked(Set(broken), status: 500).numbers == broken)
+    }
+
+    @Test func `A repository that hangs spoils no other once the registry has answered`() {
+        #expect(unchecked([2], status: nil).numbers == [2])
+    }
+
+    @Test func `A registry that fails everywhere, or limits requests, is spared`() {
+        #expect(unchecked(Set(1...12), status: 503).requests == ImageUpdateLimits.failingRepositories)
+        #expect(unchecked(Set(2...12), status: 503).requests == 1 + ImageUpdateLimits.requestsPerRegistry)
+        #expect(unchecked([1], status: 429).requests == 1)
+        #expect(unchecked([2], status: 429).requests == 1 + ImageUpdateLimits.requestsPerRegistry)
+    }
+
+    @Test func `Build times get a limited number of pulls in each period`() {
+        var pulls = PullAllowance()
+        func taken(_ registry: String, _ time: Timestamp) -> Int {
+            (0..<100).count { _ in pulls.take(at: registry, now: time) }
+        }
+        let (limit, end) = (ImageUpdateLimits.measuringPulls, now + ImageUpdateLimits.measuringPeriod)
+        let counts = [taken("a", now), taken("b", now), taken("a", end - .seconds(1)), taken("a", end)]
+        #expect(counts == [limit, limit, 0, limit])
+        _ = pulls.take(at: "c", now: end)
+        pulls.exhaust(at: "c")
+        #expect(taken("c", end) == 0)
     }
 }
