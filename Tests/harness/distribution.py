@@ -58,11 +58,12 @@ class Distribution(RegistryServer):
         self.manifest = json.load(self.call("GET", "/v2/base/manifests/1", Accept=accepted))
         self.config = json.load(self.call("GET", f"/v2/base/blobs/{self.manifest['config']['digest']}"))
 
-    def publish(self, image: str, text: str = "", script: str = SERVE, architecture: str = "") -> str:
+    def publish(self, image: str, text: str = "", script: str = SERVE, architecture: str = "", built: str = "") -> str:
         """Moves REPOSITORY:TAG to a new image, and returns its digest. An architecture puts it into an index."""
         repository, tag = image.split(":")
         settings = {"Cmd": ["sh", "-c", script, "sh", text], "Labels": {"build": uuid.uuid4().hex}}
-        config = json.dumps(self.config | {"config": self.config.get("config", {}) | settings}).encode()
+        changes = {"config": self.config.get("config", {}) | settings} | ({"created": built} if built else {})
+        config = json.dumps(self.config | changes).encode()
         uploads = f"/v2/{repository}/blobs/uploads/"
         for layer in self.manifest["layers"]:
             self.call("POST", f"{uploads}?mount={layer['digest']}&from=base", b"")

@@ -82,6 +82,8 @@ class Registry(contextlib.ExitStack):
         self.content: dict[str, bytes] = {}
         # Answers that replace the usual ones, by a part of the path.
         self.fixed: dict[str, Answer] = {}
+        # Likewise, but each for one request.
+        self.once: dict[str, Answer] = {}
         with ThreadPoolExecutor(1) as thread:
             servers = list(thread.map(lambda node: self.listen(lab.daemon(node), port), lab.nodes))
         for server in servers:
@@ -103,6 +105,9 @@ class Registry(contextlib.ExitStack):
 
     def answer(self, request: Request, sent: bytes) -> Answer:
         self.requests.append(request)
+        for part in list(self.once):
+            if part in request.path and (answer := self.once.pop(part, None)):
+                return answer
         for part, answer in self.fixed.items():
             if part in request.path:
                 return answer
