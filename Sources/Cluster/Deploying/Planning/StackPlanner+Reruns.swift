@@ -24,17 +24,16 @@ extension StackPlanner {
             return nil
         }
         let tasks = facts.tasks.filter(\.isWanted)
-        guard tasks.allSatisfy(\.state.isTerminal) else { return nil }
-        if tasks.contains(where: { $0.state != .complete }) {
-            return facts.restart.condition == .none ? "its last run has failed" : nil
+        guard !tasks.isEmpty, tasks.allSatisfy(\.state.isTerminal) else { return nil }
+        if let ended = tasks.last(where: { $0.state != .complete }) {
+            guard facts.restart.condition == .none else { return nil }
+            return ended.knownCause == .machineShutdown ? "it was stopped" : "its last run has failed"
         }
-        // A server also exits with 0 at a command such as `pg_ctl stop`, which its node does not see.
-        let conditions = wanted.flatMap(\.dependencies).filter { $0.service == facts.name }.map(\.condition)
-        // Some set-up programs listen too, but they follow the services that they set up.
-        let standsAlone = service.dependencies.isEmpty && facts.restart.condition == .onFailure
-        let mayServe = standsAlone || !conditions.isEmpty || service.spec.task.container.runsDatabaseServer
-        let isServer = mayServe && !conditions.contains(.completed)
-        let wasStopped = tasks.contains { $0.knownCause == .stopped || isServer && $0.listeningPorts != nil }
-        return wasStopped ? "it was stopped" : nil
+        // A database also exits with 0 at a command such as `pg_ctl stop`, which its node does not see.
+        let isAwaited = wanted.flatMap(\.dependencies).contains {
+            $0.service == facts.name && $0.condition == .completed
+        }
+        let isDatabase = service.spec.task.container.runsDatabaseServer && !isAwaited
+        return isDatabase || tasks.contains { $0.knownCause == .stopped } ? "it was stopped" : nil
     }
 }

@@ -106,8 +106,8 @@ public enum StackRollback {
                 // A deployment forces an update to run a failed version again, which does not undo earlier work.
                 var task = task
                 if task.spec.restart.condition == .none { task.spec.forceUpdate = service.spec.task.forceUpdate }
-                let wasServer = task.spec.restart.condition == .onFailure && task.measuredPorts != nil
-                return task.status.state == .complete && task.status.cause != .stopped && !wasServer
+                return task.status.state == .complete && task.status.cause != .stopped
+                    && !task.spec.container.runsDatabaseServer
                     && !service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
             }
             guard let done, done.serviceVersion != service.taskVersion else { return [] }

@@ -260,6 +260,29 @@ import Testing
         #expect(world.tables.tasks(of: migration.id).allSatisfy { $0.status.state.isTerminal })
     }
 
+    @Test(arguments: ["import", "postgres"])
+    mutating func `A stack rollback reruns a database that has exited with 0, and no other listener`(program: String)
+        throws
+    {
+        let service = try world.service("once") {
+            $0.labels = [ClusterTask.stackLabel: "shop"]
+            ($0.task.restart.condition, $0.task.container.command) = (.onFailure, [program])
+        }
+        try world.settle(.replicas, .scheduling)
+        var status = TaskStatus(state: .complete, timestamp: world.now)
+        status.container = ContainerStatus(containerID: String(repeating: "a", count: 64))
+        status.container?.listeningPorts = [4040]
+        try world.apply([.observeTask(try #require(world.active(service).first).id, status)])
+        try remember()
+        try world.update(service) { $0.task.container.image = "v2" }
+        try world.settle(.updates, .scheduling)
+        try world.observe(try #require(world.active(service).first { $0.status.state == .assigned }), .running)
+        try remember()
+
+        try rollBack(to: 1)
+        #expect(world.active(service).map(\.status.state) == [program == "import" ? .complete : .running])
+    }
+
     /// Runs the loops and agents once per simulated second.
     private mutating func run(seconds: Int) throws {
         for _ in 0..<seconds {

@@ -47,6 +47,29 @@ import Testing
         #expect(words(planner.steps()) == ["update a", "resend b", "update c", "resend d"])
     }
 
+    @Test func `A service that has exited with 0 runs again only after a stop, or as a database`() {
+        func reason(_ image: String, _ cause: TaskCause? = nil, state: TaskState = .complete, isAwaited: Bool = false)
+            -> String?
+        {
+            var (once, web) = (WantedService(spec("once", image)), WantedService(spec("web")))
+            once.spec.task.restart.condition = .none
+            web.dependencies = [PlannedService.Dependency("once", isAwaited ? .completed : .started)]
+            var task = TaskFacts(id: "t", name: "once.1", slot: 1, node: "n1")
+            (task.state, task.cause, task.listeningPorts) = (state, cause.map { Cause($0) }, [4040])
+            var facts = ServiceFacts(id: "s", name: "once", mode: .replicated(1), tasks: [task])
+            facts.restart = once.spec.task.restart
+            var planner = planner([once, web], over: [once.spec, web.spec])
+            planner.facts = ["once": facts]
+            return planner.steps().first { $0.action == .restart }?.details
+        }
+        #expect(reason("app:1") == nil)
+        #expect(reason("app:1", .stopped) == "it was stopped")
+        #expect(reason("app:1", .machineShutdown, state: .shutdown) == "it was stopped")
+        #expect(reason("app:1", .nonZeroExit, state: .failed) == "its last run has failed")
+        #expect(reason("postgres:16") == "it was stopped")
+        #expect(reason("postgres:16", isAwaited: true) == nil)
+    }
+
     @Test func `A failed lookup keeps the digest, and a moved tag replaces it`() {
         let running = [spec("a", "docker.io/library/app:1@sha256:aa")]
         var wanted = WantedService(spec("a"))
