@@ -108,11 +108,18 @@ class ReleasedFolders(FolderCase):
         self.swarmctl("exec", f"{self.name}_keys.1", "touch", "/out/go")
         self.becomes(lambda: self.swarmctl("exec", f"{self.name}_app.1", "cat", "/site.pem").text, "key")
 
+    def deploy_site(self, name: str) -> str:
+        site = service(f"{self.disk}/sites/{name}:/{name}", script=f"touch /{name}/page")
+        said = self.up(site=site, upload=service(f"{self.disk}/sites:/sites"))
+        self.becomes(lambda: self.holders(f"sites/{name}/page"), self.places("upload"))
+        return said
+
+    def test_a_folder_that_is_named_like_a_site_is_created_at_once(self) -> None:
+        self.assertNotRegex(self.deploy_site("example.com"), "to write the file|named like a file")
+
     @slow
     def test_a_folder_that_is_named_like_a_file_is_created_after_the_wait(self) -> None:
-        site = service(f"{self.disk}/sites/example.com:/example.com", script="touch /example.com/page")
-        self.up(site=site, upload=service(f"{self.disk}/sites:/sites"))
-        self.becomes(lambda: self.holders("sites/example.com/page"), self.places("upload"))
+        self.assertIn("to write the file", self.deploy_site("site.html"))
 
 
 class LeftFolders(FolderCase):
@@ -145,7 +152,7 @@ class LeftFolders(FolderCase):
         self.becomes(lambda: self.status().count("has left a folder behind"), 2)
         self.becomes(lambda: self.swarmctl("status").status, 0)
         self.swarmctl("status", "--dismiss", f"left-folder/{self.name}_web")
-        self.assertEqual(self.status().count("has left a folder behind"), 1)
+        self.assertEqual(self.status().count(f"--undismiss left-folder/{self.name}_"), 1)
 
 
 class FoldersOfALostNode(FolderCase):

@@ -198,7 +198,7 @@ public struct DataFolders {
                 } else if sources[path] != .file, sources[path] != .folder || service.spec.mode == .global && !isRemote
                 {
                     targets.insert(mount.target)
-                    if absent.contains(path), mount.namesFile {
+                    if absent.contains(path), mount.expectsFile {
                         notices.append(
                             "no node has \(path), which is named like a file, and a missing source becomes a folder. If "
                                 + "service \(service.spec.name) needs a file, put it in that folder's place")
@@ -229,7 +229,7 @@ public struct DataFolders {
                     continue
                 }
                 if !before.isEmpty
-                    || mount.namesFile && !path.hasSuffix(".sock") && (sources[path] ?? .missing) == .missing
+                    || mount.expectsFile && !path.hasSuffix(".sock") && (sources[path] ?? .missing) == .missing
                     || isRemote && bind != nil
                 {
                     paths.formUnion([path] + before.compactMap(\.boundPath))

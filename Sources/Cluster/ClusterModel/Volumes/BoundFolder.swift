@@ -66,6 +66,18 @@ extension Mount {
 
     /// Whether both ends of a bind are named like files.
     public var namesFile: Bool { boundPath?.namesFile == true && target.namesFile }
+
+    /// Like ``namesFile``, except for the names of sites and versions, such as `example.com` and `php8.2`.
+    public var expectsFile: Bool {
+        guard namesFile, let ending = boundPath?.pathNames.last?.split(separator: ".").last else { return false }
+        return !ending.allSatisfy(\.isNumber) && !Self.topLevelDomains.contains(ending)
+    }
+
+    /// Common ones that are no file types.
+    private static let topLevelDomains = """
+        com org net edu gov info biz io dev app xyz cloud online site shop blog local localhost lan home internal test \
+        example at au be br ch cn co cz de dk es eu fi fr it jp me nl no nz ru se tv uk us
+        """.split(separator: " ")
 }
 
 extension String {

@@ -165,7 +165,7 @@ struct FolderRule {
 
     /// A new folder would take the place of a file that another service of the stack is about to write.
     private func waitForFile(on node: NodeID) -> Verdict? {
-        guard need.namesFile, let stack = spec.stack,
+        guard need.expectsFile, let stack = spec.stack,
             now < task.meta.createdAt.past(at: now) + .seconds(FolderLimits.fileTimeoutSeconds)
         else { return nil }
         let folder = path(on: node).pathNames.dropLast()

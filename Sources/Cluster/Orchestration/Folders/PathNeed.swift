@@ -22,7 +22,7 @@ struct PathNeed {
     var isProtected = false
     /// Whether each slot has a record. Otherwise each node has one, with the slot 0.
     var isOfSlot = false
-    var namesFile = false
+    var expectsFile = false
 
     static func all(of container: ContainerSpec, in spec: ServiceSpec) -> [PathNeed] {
         let binds = container.mounts.compactMap { PathNeed($0, of: container, in: spec) }
@@ -62,7 +62,7 @@ extension PathNeed {
         guard case .bind(let path, _, let createsSource) = mount.source,
             !["docker.sock", "swarm.sock"].contains(path.pathNames.last ?? "")
         else { return nil }
-        self.init(source: path.plainPath, target: mount.target.plainPath, namesFile: mount.namesFile)
+        self.init(source: path.plainPath, target: mount.target.plainPath, expectsFile: mount.expectsFile)
         if createsSource { creation = .always }
         if path.contains(".Task.ID") || path.contains(".Task.Name") || path.hasSuffix(".sock")
             || path.hasSuffix(".socket") || Self.systemPaths.contains(where: { path.pathNames.starts(with: $0) })
