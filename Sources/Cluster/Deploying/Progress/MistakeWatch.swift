@@ -36,7 +36,7 @@ public struct MistakeWatch: Sendable {
         for service in services where service.update?.state == .updating {
             if case .job = service.mode { continue }
             let wanted = service.tasks.filter(\.isWanted)
-            if wanted.contains(where: { $0.isRunningAndReady && $0.knownCause != .portClosed }) {
+            if wanted.contains(where: \.isServing) {
                 downSince[service.id] = nil
                 continue
             }
@@ -70,7 +70,8 @@ public struct MistakeWatch: Sendable {
                 firstSeen[mistake] = since
                 guard now - since >= WaitLimits.noticeDelay, named.insert(mistake).inserted else { continue }
                 if task.knownCause == .portUnused { task.error = task.message }
-                let isServing = service.tasks.contains { !$0.isCurrent && $0.isWanted && $0.isRunningAndReady }
+                // A paused update starts the former version again, in a younger task and after an outage.
+                let isServing = service.tasks.prefix { $0.id != task.id }.contains { !$0.isCurrent && $0.isServing }
                 found.append(
                     Notice(task: task.id, problem: service.problem(of: task), isFormerVersionServing: isServing))
             }
@@ -80,6 +81,8 @@ public struct MistakeWatch: Sendable {
 }
 
 extension TaskFacts {
+    fileprivate var isServing: Bool { isWanted && isRunningAndReady && knownCause != .portClosed }
+
     fileprivate func showsMistake(at date: Timestamp) -> Bool {
         switch knownCause {
         case .nonZeroExit?, .outOfMemory?, .unhealthy?: !state.isTerminal || hasFailed(within: .zero, of: date)
