@@ -10,7 +10,7 @@ AFTER_MIGRATION = {"migrate": {"condition": "service_completed_successfully"}}
 IDLE = "sleep 999 & wait"
 SERVER = "httpd -f -p 5432 -h /www & wait"
 # As in the images of PostgreSQL and MariaDB, a temporary server that clients do not reach comes first.
-DATABASE = f"httpd -f -p 9100 & httpd -f -p 127.0.0.1:5432 & sleep 10; kill $$!; wait $$!; {SERVER}"
+DATABASE = f"httpd -f -p 127.0.0.1:5432 & sleep 10; kill $$!; wait $$!; {SERVER}"
 QUERY = "wget -qO- http://db:5432/"
 
 
@@ -56,8 +56,7 @@ class FirstMigrations(SetUpCase):
         self.assertEqual(self.runs(), 1)
 
     def test_hook_waits_although_the_temporary_server_is_healthy(self) -> None:
-        script = DATABASE.removeprefix("httpd -f -p 9100 & ")
-        db = self.program(script, image=EXPOSING, healthcheck={"test": "true", "interval": "1s"})
+        db = self.program(DATABASE, image=EXPOSING, healthcheck={"test": "true", "interval": "1s"})
         web = self.hooked(QUERY, depends_on={"db": {"condition": "service_healthy"}})
         self.deploy({"services": {"db": db, "web": web}})
         self.assertEqual(self.runs(), 1)
@@ -92,7 +91,8 @@ class FirstMigrations(SetUpCase):
     def test_dependency_that_never_listens_fails_no_short_timeout(self) -> None:
         worker = self.program(IDLE, depends_on=["db"], restart="on-failure")
         file = EDITION | {"services": {"db": self.program(IDLE, image=EXPOSING), "worker": worker}}
-        self.assertIn("deployed anyway", self.deploy(file, "--timeout=15s").stderr)
+        said = self.deploy(file, "--timeout=15s").stderr
+        self.assertRegex(said, "_db runs, but accepts no connections at port 5432 or 5433; .* deployed anyway")
 
     def test_stack_stays_for_a_slow_database_that_exposes_nothing(self) -> None:
         db = self.program(f"until [ -e /out/runs ]; do sleep 0.2; done; sleep 12; {SERVER}")
@@ -172,17 +172,19 @@ class RepeatedDeployments(SetUpCase):
         self.assertEqual((len(self.tasks(f"{self.name}_worker")), self.runs()), (1, 1))
 
     def test_database_that_has_shut_down_starts_and_a_completed_service_does_not(self) -> None:
-        seed = self.counted("httpd -f -p 80 & sleep 2", depends_on=["db"])
-        file = EDITION | {"services": {"db": self.program(SERVER), "cache": self.program(SERVER), "seed": seed}}
+        db = {"image": IMAGE, "entrypoint": ["/postgres"], "configs": [{"source": "postgres", "mode": 0o555}]}
+        script = self.write("postgres", f"#!/bin/sh\ntrap 'exit 0' TERM; {SERVER}")
+        file = EDITION | {"services": {"db": db, "seed": self.counted(SERVER)}}
+        file["configs"] = {"postgres": {"file": str(script)}}
         self.deploy(file)
 
-        def servers() -> int:
-            return len(self.tasks(f"{self.name}_db") + self.tasks(f"{self.name}_cache"))
+        def running() -> list[int]:
+            return [len(self.tasks(f"{self.name}_{key}")) for key in ("db", "seed")]
 
-        self.on("n1", "kill", self.container("db")["PID"], self.container("cache")["PID"])
-        self.becomes(servers, 0)
+        self.on("n1", "kill", self.container("db")["PID"], self.container("seed")["PID"])
+        self.becomes(running, [0, 0])
         self.deploy(file)
-        self.assertEqual((servers(), self.runs()), (2, 1))
+        self.assertEqual((running(), self.runs()), ([1, 0], 1))
 
     def beside_poller(self, version: int) -> dict[str, Any]:
         poller = self.counted("sleep 4; false", deploy={"restart_policy": {"delay": "1s"}})
@@ -199,3 +201,26 @@ class RepeatedDeployments(SetUpCase):
             file = self.beside_poller(version)
             file["services"]["poller"]["command"] = ["sh", "-c", "sleep 2; false"]
             self.fails_with("deploy with --detach", self.deploy, file, "--timeout=12s")
+
+
+class StoppedServices(SetUpCase):
+    budget_seconds = 40
+
+    def test_what_a_user_or_a_shutdown_has_stopped_runs_again(self) -> None:
+        services = {key: self.program(IDLE, restart="no") for key in ("stopped", "killed", "shut")}
+        file = {"services": services | {"seed": self.counted("true", restart="no")}}
+
+        def running() -> list[int]:
+            return [len(self.tasks(f"{self.name}_{key}")) for key in services]
+
+        self.deploy(file)
+        self.docker("stop", self.container("stopped")["ContainerID"])
+        self.docker("kill", "--signal=TERM", self.container("killed")["ContainerID"])
+        self.becomes(running, [0, 0, 1])
+        self.swarmctl("system", "stop")
+        self.kill("n1")
+        self.start("n1")
+        self.bed.wait_for_nodes()
+        self.becomes(running, [0, 0, 0])
+        self.assertEqual(self.deploy(file).stdout.count("it was stopped"), 3)
+        self.assertEqual((running(), self.runs()), ([1, 1, 1], 1))

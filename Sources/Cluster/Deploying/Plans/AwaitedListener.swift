@@ -1,7 +1,8 @@
 public import ClusterModel
 import Primitives
 
-/// A dependency's task that has started, and has yet to listen at a port that its image or file exposes.
+/// A dependency's task that has started, and accepts no connections although its image or file exposes a port.
+/// Any open port ends the wait, because a program's settings may choose another one.
 ///
 /// Nodes count only ports that clients reach, so the temporary server with which a database sets up its data is none.
 /// That server may pass the health check, which therefore counts only with some open port.
@@ -10,7 +11,7 @@ struct AwaitedListener {
     let ports: String
     let isOverdue: Bool
 
-    var denial: String { "it accepts no connections at port \(ports)" }
+    var denial: String { "runs, but accepts no connections at port \(ports)" }
 
     /// - Parameters:
     ///   - waited: how long the dependent has waited. A task that was overdue before then is not awaited.
@@ -21,10 +22,10 @@ struct AwaitedListener {
             if task.knownCause == .portUnopened { exposed.formUnion(ExposedPorts.ports(in: task.cause?.subject)) }
             guard let open = task.listeningPorts else { continue }
             // Nodes refuse the connections to a task until it has passed its checks.
-            let isUnchecked = !open.isEmpty && !service.tasks.contains(where: \.isRunningAndReady)
-            if isUnchecked, exposed.isEmpty { exposed = Set(open) }
-            guard !exposed.isEmpty, isUnchecked || exposed.isDisjoint(with: open),
-                open.isEmpty || task.health != .healthy && task.isReady != true, let start = task.since,
+            let hasPassed =
+                task.health == .healthy || task.isReady == true || service.tasks.contains(where: \.isRunningAndReady)
+            if !open.isEmpty, exposed.isDisjoint(with: open) { exposed = Set(open) }
+            guard !exposed.isEmpty, open.isEmpty || !hasPassed, let start = task.since,
                 date - start < WaitLimits.listenTimeout + waited
             else { continue }
             // A worker may share the image of a server. Its former versions have then run without these ports.

@@ -32,7 +32,7 @@ extension DeploymentMachine {
         let waited = own.awaitsSince.map(seen.time(since:)) ?? .zero
         var wait: String?
         for dependency in awaited where !own.givenUp.contains(dependency.service) {
-            let other = facts(dependency.service)
+            let (other, denial) = (facts(dependency.service), dependency.condition.denial)
             let isOwner = service.spec?.task.networkOwner == dependency.service
             let state = isOwner ? DependencyState.init(_:ofOwner:) : DependencyState.init(_:of:)
             switch other.map({ state(dependency.condition, $0) }) ?? .failed("it was removed") {
@@ -46,11 +46,13 @@ extension DeploymentMachine {
                     return unmet(dependency.onlyStarted, of: service, .timedOut, listener.denial, at: seen.now)
                 }
                 wait = wait ?? "\(service.name) waits for \(dependency.service) to listen at port \(listener.ports)"
-            case .failed(let reason): return unmet(dependency, of: service, .tasksFailed, reason, at: seen.now)
+            case .failed(let reason):
+                return unmet(dependency, of: service, .tasksFailed, "\(denial): \(reason)", at: seen.now)
             case .waiting where isMutant("CONDITION_IGNORED"): continue
             case .waiting(let text):
                 if let limit = limit(of: dependency, other), waited >= limit {
-                    return unmet(dependency, of: service, .timedOut, "after \(limit.inSeconds) \(text)", at: seen.now)
+                    let reason = "\(denial): after \(limit.inSeconds) \(text)"
+                    return unmet(dependency, of: service, .timedOut, reason, at: seen.now)
                 }
                 // The others are still checked, because one may have failed.
                 wait =
@@ -80,12 +82,13 @@ extension DeploymentMachine {
         return timeout.map { $0 + (trial ?? .zero) }
     }
 
+    /// - Parameter reason: follows the dependency's name: `is not healthy: it has no health check`.
     private func unmet(
         _ dependency: PlannedService.Dependency, of service: PlannedService, _ cause: DeploymentCause, _ reason: String,
         at now: Duration
     ) -> Readiness {
         let place = dependency.place.isEmpty ? "" : "\(dependency.place): "
-        let text = "\(place)\(dependency.service) \(dependency.condition.denial): \(reason); \(service.name) is"
+        let text = "\(place)\(dependency.service) \(reason); \(service.name) is"
         // An unmet `service_started` is only a warning: `docker stack deploy` never waits, so existing files declare
         // dependencies that need not start first.
         guard dependency.isOptional || dependency.condition == .started else {
