@@ -1,5 +1,7 @@
 """How people release new versions, run CI jobs, and repair services by hand."""
 
+import json
+
 from habits import APP, DATABASE, HabitCase, with_docker
 from harness import IMAGE
 
@@ -140,3 +142,48 @@ class ReleaseHabits(HabitCase):
         self.settle(self.web)
         self.up(web=self.service("v2"))
         self.shows("v2: fix v1 v2")
+
+
+class ScriptHabits(HabitCase):
+    """What scripts and one-time services rely on."""
+
+    managers, workers, budget_seconds, at_once = 1, 0, 40, 4
+
+    def test_finished_imports_do_not_run_again(self) -> None:
+        def once(key: str, work: str, **keys: str) -> dict[str, object]:
+            command = ["sh", "-c", f"{work}; echo {key} >>/out/rows"]
+            return {"image": IMAGE, "command": command, "volumes": [f"{self.folder}:/out"]} | keys
+
+        def ports() -> list[list[int]]:
+            tasks = self.tasks(f"{self.name}_load") + self.tasks(f"{self.name}_seed")
+            return [task["Status"]["ContainerStatus"].get("ListeningPorts", [0]) for task in tasks]
+
+        wait = "until [ -e /out/go ]; do sleep 0.1; done"
+        services = {
+            "db": self.service("v1"),
+            "load": once("load", f"httpd -p 4040; {wait}", restart="on-failure"),
+            "seed": once("seed", wait, restart="no", network_mode="service:db"),
+            "web": self.service("v1", ports=[], volumes=[], depends_on=["db", "seed"]),
+        }
+        self.up("--detach", **services)
+        self.becomes(lambda: [bool(found) for found in ports()], [True, True])
+        self.write("go", "")
+        self.becomes(ports, [])
+        self.assertEqual(self.up(**services).stdout.count("Unchanged service"), len(services))
+        self.assertEqual(sorted((self.folder / "rows").read_text().split()), ["load", "seed"])
+
+    def test_hook_follows_a_dependency_that_listens_at_another_port(self) -> None:
+        db = self.service("v1", ports=[], volumes=[], environment={"PORT": "6000"}, expose=["5432"])
+        web = self.service("v1", depends_on=["db"]) | {"x-pre-deploy": ["true"]}
+        self.assertNotIn("deployed anyway", self.up("--timeout=20s", db=db, web=web).output)
+
+    def test_cron_gets_no_mail_for_advice(self) -> None:
+        self.up(web=self.service("v1"), twin=self.service("v1", port=self.other_port))
+        self.becomes(lambda: self.data in self.type("status", "--json", must_succeed=False).stdout, True)
+        for words in (["status"], ["status", "--since=1h"]):
+            self.assertEqual(self.type(*words, must_succeed=False).stderr, "")
+
+    def test_volume_is_inspected_beside_a_container_of_its_name(self) -> None:
+        self.up(web=self.service("v1", container_name=self.data))
+        for tool, *words in (["swarmctl"], ["docker", "volume"]):
+            self.assertIn("Mountpoint", json.loads(self.client(tool, *words, "inspect", self.data).text)[0])
