@@ -12,11 +12,15 @@ VOLUMES = ("a", "b", "c", "d")
 class Advice(LabCase):
     budget_seconds = 40
 
+    def at_terminal(self, redirection: str) -> str:
+        return self.execute("script", "-qec", shlex.join(self.command("swarmctl", "status")) + redirection).text
+
     def shown(self, *words: str) -> list[str]:
         """The volumes whose advice can be dismissed. The exit code and the last line are those of a sound cluster."""
         result = self.swarmctl("status", *words)
         self.assertEqual(result.text.splitlines()[-1] if words else result.text, "No problems found.")
-        text = result.stdout if words else result.stderr
+        self.assertEqual(result.stderr, "")
+        text = result.stdout if words else self.at_terminal(" >/dev/null")
         return re.findall(r"swarmctl status --dismiss twin-writers/shop_(\w+)", text)
 
     def test_dismissal_outlasts_a_restart_and_can_be_undone(self) -> None:
@@ -24,9 +28,7 @@ class Advice(LabCase):
         self.deploy({"services": {"old": twin, "new": twin}, "volumes": dict.fromkeys(VOLUMES)}, stack="shop")
         self.becomes(lambda: self.shown("--all"), list(VOLUMES))
         self.assertEqual(self.shown(), ["a", "b", "c"])
-        self.assertIn("More advice (1)", self.swarmctl("status").stderr)
-        at_terminal = self.execute("script", "-qec", shlex.join(self.command("swarmctl", "status")) + " 2>/dev/null")
-        self.assertIn("More advice (1)", at_terminal.stdout)
+        self.assertIn("More advice (1)", self.at_terminal(" 2>/dev/null"))
 
         mistyped = self.swarmctl("status", "--dismiss=twin-writers/shop_x", must_succeed=False)
         self.assertEqual(mistyped.status, 1)

@@ -42,7 +42,7 @@ class DiskCase(LabCase):
         self.becomes(lambda: text in self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_{key}").text, True)
 
     def status(self) -> str:
-        return " ".join(self.swarmctl("status", must_succeed=False).output.split())
+        return " ".join(self.swarmctl("status", "--all", must_succeed=False).output.split())
 
     def follow_advice(self, key: str) -> None:
         """Runs the only command in the message of the waiting task."""

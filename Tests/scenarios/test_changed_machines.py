@@ -46,11 +46,11 @@ class MachineCase(LabCase):
     def running(self) -> list[str]:
         return [task["ID"] for task in self.tasks(f"{self.name}_web")]
 
-    def says(self, text: str, command: str = "status", node: str = "n1") -> None:
-        eventually(lambda: self.assertIn(text, self.swarmctl(command, node=node, must_succeed=False).output))
+    def says(self, text: str, command: str = "status --all", node: str = "n1") -> None:
+        eventually(lambda: self.assertIn(text, self.swarmctl(*command.split(), node=node, must_succeed=False).output))
 
     def is_well(self) -> None:
-        eventually(lambda: self.assertNotIn("Node ", self.swarmctl("status").output))
+        eventually(lambda: self.assertNotIn("Node ", self.swarmctl("status", "--all").output))
 
     def copy_carelessly(self, node: str) -> None:
         self.shell(node, "cd /var/lib/swarm/images; mv layers old; cp -r old layers; rm -r old")

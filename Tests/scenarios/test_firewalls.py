@@ -93,7 +93,7 @@ class Walled:
         command = re.findall(r"To close it, run on n1[^:]*: (.*)", said)[0]
         self.becomes(lambda: self.admits(DATABASE), True)
         self.becomes(self.advice, [f"open-port/shop_web:{DATABASE}/tcp"])
-        self.assertIn(command, self.swarmctl("status").output)
+        self.assertIn(command, self.swarmctl("status", "--all").stdout)
         self.assertIn(command, self.swarmctl("check", "--security").stdout)
         self.sh(command)
         self.becomes(self.advice, [])

@@ -106,6 +106,6 @@ class DeletedFolder(FolderCase):
         self.create()
         delete()
         advice = re.compile("`swarmctl (stack restore shop)`.*mkdir", re.DOTALL)
-        self.becomes(lambda: bool(advice.search(self.swarmctl("status", must_succeed=False).output)), True)
+        self.becomes(lambda: bool(advice.search(self.swarmctl("status", "--all", must_succeed=False).output)), True)
         self.swarmctl(*advice.findall(message())[0].split())
         self.assertEqual(self.swarmctl("exec", "shop_db.1", "cat", "/data/rows").text, "teapot")

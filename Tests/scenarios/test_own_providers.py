@@ -47,7 +47,7 @@ class ProviderCase(LabCase):
     def assert_kept_secret(self) -> None:
         shown = json.dumps([self.bed.get(path) for path in ("/swarm", "/swarm/http", "/receivers")])
         logs = "".join(log.read_text() for log in Path(self.lab.folder).glob("*/swarmd.log"))
-        self.assertNotIn(SECRET, shown + logs + self.swarmctl("status", must_succeed=False).output)
+        self.assertNotIn(SECRET, shown + logs + self.swarmctl("status", "--all", must_succeed=False).output)
 
 
 class OwnProviders(ProviderCase):
@@ -201,7 +201,7 @@ class ProviderFaults(ProviderCase):
 
         def is_named() -> None:
             self.assertIn("503", self.visit("http://f.test/"))
-            self.assertIn("if its port speaks plain HTTP", self.swarmctl("status", must_succeed=False).output)
+            self.assertIn("if its port speaks plain HTTP", self.swarmctl("status", "--all", must_succeed=False).output)
 
         eventually(is_named)
 

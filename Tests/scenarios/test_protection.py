@@ -87,7 +87,7 @@ class DeclaredProtection(LabCase):
         self.assertEqual(remedies(), [])
         for index, (former, name) in enumerate([("db", "second"), ("second", "third")]):
             add(name)
-            self.assertIn(f"volume {self.name}_data", self.swarmctl("status", must_succeed=False).stderr)
+            self.assertIn(f"volume {self.name}_data", self.swarmctl("status", "--all", must_succeed=False).stdout)
             words = remedies()[index].split()
             self.assertEqual(words[-1], f"{self.name}_{former}")
             self.swarmctl(*words[1:])

@@ -230,7 +230,7 @@ class RebootMessages(RebootCase):
 
         self.shut_down("n2")
         self.mark(hook, "first")
-        status = self.swarmctl("status", must_succeed=False).output
+        status = self.swarmctl("status", "--all", must_succeed=False).output
         self.assertIn("Node n2 is down", status)
         self.assertNotIn("node rm", status)
         self.boot("n2")
@@ -244,7 +244,7 @@ class RebootMessages(RebootCase):
         seen = []
 
         def is_reported() -> bool:
-            seen.append(self.swarmctl("status", must_succeed=False).output)
+            seen.append(self.swarmctl("status", "--all", must_succeed=False).output)
             return bool(hook.accepted("WARNING: Node n1 has lost its containers"))
 
         self.becomes(is_reported, True)

@@ -139,7 +139,7 @@ class LargeFiles(DiskCase):
 
     def test_long_freezes_on_ext4_are_rare_and_reported(self) -> None:
         def problems() -> str:
-            return self.swarmctl("status", must_succeed=False).output
+            return self.swarmctl("status", "--all", must_succeed=False).output
 
         self.prepare("ext4", 1024, "fallocate -l 600M table")
         self.create(PYTHON, "-c", WRITER)

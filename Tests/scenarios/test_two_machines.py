@@ -50,7 +50,7 @@ class TwoMachines(LabCase):
         db = {"image": IMAGE, "command": "sleep 1d", "init": True, "volumes": ["data:/data"]}
         self.deploy({"services": {"db": db}, "volumes": {"data": {"x-standby": "30s"}}})
         self.becomes(lambda: len(self.advice(f"no-failover/{self.name}_data")), 1)
-        self.assertIn("If manager n1 dies", self.swarmctl("status", must_succeed=False).stderr)
+        self.assertIn("If manager n1 dies", self.swarmctl("status", "--all", must_succeed=False).stdout)
 
 
 class RemovalWithoutANode(LabCase):

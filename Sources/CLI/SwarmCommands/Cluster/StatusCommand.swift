@@ -12,7 +12,7 @@ struct StatusCommand: EngineCommand {
             stacks. The exit code is 0 without problems, and 2 with any.
 
             Advice names a risk while nothing is broken, and does not change the exit code. An administrator can \
-            dismiss each item for all users.
+            dismiss each item for all users. Without a terminal, only --all and --json print advice.
 
             EXAMPLES
               swarmctl status
@@ -52,9 +52,10 @@ struct StatusCommand: EngineCommand {
         } else {
             if since != nil { for line in Self.lines(ofHistoryIn: list, now: LocalTime.now) { Console.row(line) } }
             for line in Self.lines(of: list, now: LocalTime.now) { Console.row(line) }
-            for line in Self.lines(of: list.Advice ?? [], showsAll: all) {
-                // Scripts compare the output, unless they ask for the advice.
-                if all || Console.isTerminal { Console.row(line) } else { Console.error(TerminalText.line(line)) }
+            // Scripts compare standard output, and cron mails standard error.
+            let isWanted = all || Console.isTerminal
+            for line in Self.lines(of: list.Advice ?? [], showsAll: all) where isWanted || Console.isErrorTerminal {
+                if isWanted { Console.row(line) } else { Console.error(TerminalText.line(line)) }
             }
             let count = list.Problems.count
             Console.row(
