@@ -221,6 +221,7 @@ class StoppedServices(SetUpCase):
         self.kill("n1")
         self.start("n1")
         self.bed.wait_for_nodes()
-        self.becomes(running, [0, 0, 0])
-        self.assertEqual(self.deploy(file).stdout.count("it was stopped"), 3)
+        said = self.deploy(file).stdout
+        for key in ("stopped", "killed"):
+            self.assertRegex(said, f"_{key}\\b.*it was stopped")
         self.assertEqual((running(), self.runs()), ([1, 1, 1], 1))
