@@ -126,3 +126,14 @@ extension FixedWidthInteger {
 extension UInt8 {
     fileprivate var isDigit: Bool { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(self) }
 }
+
+extension Bool {
+    /// Takes the spellings of Go's `ParseBool`.
+    public init?(goNotation text: String) {
+        switch text {
+        case "1", "t", "T", "true", "TRUE", "True": self = true
+        case "0", "f", "F", "false", "FALSE", "False": self = false
+        default: return nil
+        }
+    }
+}

@@ -89,13 +89,7 @@ struct BuildExport: Hashable {
     }
 
     /// Normalizes the spellings that Go's `ParseBool` accepts to `true` or `false`.
-    private static func bool(_ text: String) -> String {
-        switch text {
-        case "1", "t", "T", "TRUE", "True": "true"
-        case "0", "f", "F", "FALSE", "False": "false"
-        default: text
-        }
-    }
+    private static func bool(_ text: String) -> String { Bool(goNotation: text)?.description ?? text }
 
     static func registry(of name: String) throws(Failure) -> String { try ImageReference(parsing: name).registry }
 

@@ -1,3 +1,4 @@
+import Primitives
 import SwarmClient
 
 /// Rewrites option syntax that `docker` accepts but ArgumentParser reads differently: `-itp 80:80`, `-p80:80`,
@@ -67,7 +68,7 @@ package struct OptionSpelling: Hashable, Sendable {
         var options: [String] = []
         for argument in arguments[..<end] {
             let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
-            guard OptionSpelling.hasTruth(argument), let isOn = OptionSpelling.truth(parts[1]),
+            guard OptionSpelling.hasTruth(argument), let isOn = Bool(goNotation: parts[1]),
                 let option = switches.first(where: { $0.isMeant(by: parts[0]) })
             else {
                 options.append(argument)
@@ -82,7 +83,7 @@ package struct OptionSpelling: Hashable, Sendable {
     /// Whether the argument looks like a switch with a boolean value: `--name=true`, `-n=0`.
     package static func hasTruth(_ argument: String) -> Bool {
         let parts = argument.split(separator: "=", maxSplits: 1)
-        return argument.hasPrefix("-") && parts.count == 2 && truth(String(parts[1])) != nil
+        return argument.hasPrefix("-") && parts.count == 2 && Bool(goNotation: String(parts[1])) != nil
     }
 
     /// `--name`, `--name=value` or `--name value`.
@@ -126,15 +127,9 @@ package struct OptionSpelling: Hashable, Sendable {
     }
 
     private func isOn(_ text: String, _ argument: String) throws -> Bool {
-        guard let isOn = OptionSpelling.truth(text) else {
+        guard let isOn = Bool(goNotation: text) else {
             throw CommandFailure("\(argument): \"\(text)\" is not true or false", status: .wrongUsage)
         }
         return isOn
-    }
-
-    /// Parses a boolean as Go does; nil if invalid.
-    private static func truth(_ text: String) -> Bool? {
-        if ["1", "t", "T", "true", "TRUE", "True"].contains(text) { return true }
-        return ["0", "f", "F", "false", "FALSE", "False"].contains(text) ? false : nil
     }
 }
