@@ -16,6 +16,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     case job = "swarm.job"
     case keepVisitors = "swarm.stack.keep-visitors"
     case kitSkip = "swarm.kit.skip"
+    case manualUpdates = "swarm.stack.manual-updates"
     case names = "swarm.names"
     case orderFallback = "swarm.stack.order-fallback"
     case quorum = "swarm.quorum"
@@ -91,6 +92,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .job: Row([.service], .settings, .deployer, extent: .keys, onContainer: .warned)
         case .keepVisitors: Row([.service], .boolean, .deployer)
         case .kitSkip: Row([.service], .paths, .deployer)
+        case .manualUpdates: Row([.service], .boolean, .deployer)
         case .names: Row([.service], .word, .deployer, onContainer: .refused)
         case .orderFallback: Row([.service], .word, .deployer)
         case .quorum: Row([.service], .name, .deployer, onContainer: .refused)

@@ -106,11 +106,12 @@ extension ServiceSpec {
     /// The label in which swarmctl records the folder that a stack is deployed from.
     public static let folderLabel = OwnLabel.folder.name
 
-    /// The spec without the labels that only help commands to find the service.
+    /// The spec without the labels that only help commands to find or choose the service.
     public var withoutLookupLabels: ServiceSpec {
         var result = self
         result.labels[ServiceSpec.folderLabel] = nil
         result.labels[ServiceSpec.containerNameLabel] = nil
+        result.labels[ServiceSpec.manualUpdatesLabel] = nil
         return result
     }
 

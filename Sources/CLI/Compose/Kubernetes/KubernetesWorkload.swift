@@ -57,7 +57,7 @@ struct KubernetesWorkload {
             StackLabels.namespace, StackLabels.image, StackLabels.folder, StackLabels.templates, SharingGroup.label,
             ExposedPorts.label,
             ServiceSpec.spellingLabel,
-            ServiceSpec.createdBindsLabel, ServiceSpec.relativeBindsLabel,
+            ServiceSpec.createdBindsLabel, ServiceSpec.relativeBindsLabel, ServiceSpec.manualUpdatesLabel,
         ]
         for label in derived + [StableNames.label] { rest.labels[label] = nil }
         container.labels[StackLabels.namespace] = nil

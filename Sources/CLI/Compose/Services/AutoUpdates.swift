@@ -13,18 +13,29 @@ extension StackReader {
         for index in services.indices {
             let service = root["services"]?[services[index].key]
             let own = service?.written(Self.autoUpdateKey)
-            var schedule = services[index].spec.labels[ImageUpdates.label] ?? common
+            let stated = services[index].spec.labels[ImageUpdates.label]
+            var optsOut = Scalars.bool(own?.element.text ?? "") == false
             for place in [service?["deploy"], service?["deploy"]?["update_config"]] {
                 guard let field = place?.written(Self.autoUpdateKey) else { continue }
                 // A service must not be updated against its file's evident wish.
                 let declines = own == nil && Scalars.bool(field.element.text ?? "") == false
-                if declines { schedule = nil }
+                if declines { optsOut = true }
                 warnMisplaced(
                     field, (declines ? "applies, but" : "is ignored:") + " it belongs directly below the service")
             }
+            if optsOut {
+                services[index].spec.labels[ImageUpdates.label] = nil
+                services[index].spec.labels[ServiceSpec.manualUpdatesLabel] = "true"
+                continue
+            }
+            var schedule = stated ?? (services[index].spec.optsOutOfUpdates ? nil : common)
             if let own { schedule = updateSchedule(own) }
             guard let schedule else { continue }
-            if services[index].build == nil {
+            if own == nil, stated == nil, let service, let label = services[index].spec.watchtowerOptOut {
+                diagnostics.warn(
+                    "\(service.path): x-auto-update skips it, because it has the label \(label)", at: service.keyPlace,
+                    cause: .hint)
+            } else if services[index].build == nil {
                 services[index].spec.labels[ImageUpdates.label] = schedule
             } else if let own {
                 diagnostics.warn("\(own.path) is ignored: the service's image is built", at: own.keyPlace, cause: .hint)
@@ -39,9 +50,11 @@ extension StackReader {
 
     /// Nil for `false`. Other values are only a hint, since a file may have had the key for another tool.
     private mutating func updateSchedule(_ field: Field) -> String? {
-        let text = field.element.text ?? ""
-        if Scalars.bool(text) == false { return nil }
+        if Scalars.bool(field.element.text ?? "") == false { return nil }
         do throws(Failure) {
+            guard let text = field.element.text else {
+                throw Failure(.invalidArgument, "it takes one schedule, such as \"0 4 * * 0\", or false")
+            }
             return try CronExpression(text).text
         } catch {
             diagnostics.warn("\(field.path) is ignored: \(error.message)", at: field.keyPlace, cause: .hint)

@@ -90,6 +90,7 @@ package struct SpecFields {
         spec.Labels?[StackLabels.folder] = nil
         spec.Labels?[StackLabels.templates] = nil
         spec.Labels?[ServiceSpec.containerNameLabel] = nil
+        spec.Labels?[ServiceSpec.manualUpdatesLabel] = nil
         spec.Labels?[ExposedPorts.label] = nil
         spec.Labels?[FirstAnswer.keepVisitorsLabel] = nil
         if spec.EndpointSpec?.Mode == "dnsrr", spec.Labels?[StableNames.label] == StableNames.value {

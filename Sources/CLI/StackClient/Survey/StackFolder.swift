@@ -8,6 +8,8 @@ import SwarmClient
 /// A stack belongs to a folder while all of its services have that path in ``StackLabels/folder``. A deployment by name
 /// moves the stack to its own folder, or drops the label if the folder has another name, as other clients do.
 struct StackFolder {
+    private static let optOut = ServiceSpec.manualUpdatesLabel
+
     private let plan: StackPlan
     private let ownServices: [Docker.Service]
 
@@ -28,32 +30,47 @@ struct StackFolder {
                 + "\(plan.name)`. For a separate stack, add another name")
     }
 
-    /// Records the folder of a deployment by name in the services that it has not written.
+    /// Records the folder of a deployment by name, and `x-auto-update: false`, in the services that it has not written.
     func record(
         _ requested: inout [String: RequestedSpec], _ wait: Waiting, _ engine: EngineClient,
         _ recorder: DeploymentRecorder
     ) async throws {
         let folder = plan.folder
-        guard ownServices.labelled.contains(where: { $0.namingFolder != folder }) else { return }
+        let moves = ownServices.labelled.contains { $0.namingFolder != folder }
+        guard moves || ownServices.contains(where: changesOptOut) else { return }
         try await recorder.takeTurn(wait)
         // Older managers would make the label's update the target of the next rollback.
         let versions = try await engine.get(["nodes"], as: [Docker.Node].self).filter { $0.ManagerStatus != nil }
             .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }
         let isOld = versions.contains { $0 < EngineVersion(0, 5, 0) }
-        let current = try await engine.services(ofStack: plan.name)
+        let knowsOptOut = versions.allSatisfy { $0 >= EngineVersion(0, 9, 0) }
         // An update would resume a paused one, and restart tasks that have used up their attempts.
-        for service in current where service.namingFolder != folder && service.takesLabel && !service.isPaused {
-            if service.isExhausted || isOld && service.namingFolder == nil { continue }
+        for service in try await engine.services(ofStack: plan.name) where !service.isPaused && !service.isExhausted {
+            let takesFolder =
+                service.namingFolder != folder && service.takesLabel && !(isOld && service.namingFolder == nil)
+            let takesOptOut = knowsOptOut && changesOptOut(service)
+            guard takesFolder || takesOptOut else { continue }
             // The wait still has to notice a rollback, or another command's change.
             guard requested[service.ID]?.standing(of: service) ?? .requested == .requested else { continue }
             let written: RequestedSpec = try await engine.changeService(service) { service in
                 var spec = service.Spec
                 spec.Labels?[StackLabels.folder] = folder
+                if takesOptOut { spec.Labels?[Self.optOut] = wanted(service)?.labels[Self.optOut] }
                 let updated = try await engine.updateService(service, to: spec, printsWarnings: false)
                 return RequestedSpec(spec, version: updated.Version)
             }
             if requested[service.ID] != nil { requested[service.ID] = written }
         }
+    }
+
+    private func wanted(_ service: Docker.Service) -> ServiceSpec? {
+        plan.services.first { $0.spec.name == service.Spec.Name }?.spec
+    }
+
+    /// A job without a schedule needs no opt-out, and an update would run it.
+    private func changesOptOut(_ service: Docker.Service) -> Bool {
+        guard let spec = wanted(service), !spec.mode.isJob || spec.schedule != nil else { return false }
+        return spec.labels[Self.optOut] != service.Spec.Labels?[Self.optOut]
     }
 }
 

@@ -50,6 +50,8 @@ public struct SpecComparison {
         for label in [ServiceSpec.folderLabel, SharingGroup.label] { kept.labels[label] = former.labels[label] }
         // Older versions and Docker's client do not mark relative binds.
         kept.labels[ServiceSpec.relativeBindsLabel] = former.labels[ServiceSpec.relativeBindsLabel]
+        // The client records an opt-out from image updates after the deployment's steps.
+        kept.labels[ServiceSpec.manualUpdatesLabel] = former.labels[ServiceSpec.manualUpdatesLabel]
         // Exposed ports matter only when a task starts.
         kept.labels[ExposedPorts.label] = former.labels[ExposedPorts.label]
         // This mark matters only in an update, and the edition of 0.7.0 did not set it.

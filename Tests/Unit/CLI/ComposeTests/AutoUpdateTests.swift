@@ -26,6 +26,46 @@ import Testing
         #expect(plan.warnings.contains { $0.description.contains("services.a.x-auto-update is ignored: ") })
     }
 
+    @Test(arguments: ["{cron: '0 4 * * 0'}", "['@daily']"])
+    func `A map or list is not taken for an empty schedule`(value: String) throws {
+        let plan = try load("x-auto-update: \(value)\nservices:\n  a: {image: web}\n")
+        let expected = "x-auto-update is ignored: it takes one schedule, such as \"0 4 * * 0\", or false"
+        #expect(plan.warnings.map(\.message) == [expected])
+    }
+
+    @Test(arguments: [
+        ("enable=false", true), ("enable=0", true), ("enable=F", true), ("monitor-only=True", true),
+        ("monitor-only=1", true), ("enable=true", false), ("enable=no", false), ("monitor-only=false", false),
+    ])
+    func `The key at the top skips a service that opts out of Watchtower`(setting: String, isSkipped: Bool) throws {
+        let label = "com.centurylinklabs.watchtower.\(setting)"
+        let plan = try load(
+            """
+            x-auto-update: "@weekly"
+            services:
+              a: {image: web, labels: ["\(label)"]}
+              b: {image: web, deploy: {labels: ["\(label)"]}}
+              c: {image: web, labels: ["\(label)"], x-auto-update: "@daily"}
+            """)
+        let common: String? = isSkipped ? nil : "@weekly"
+        #expect(plan.services.map { $0.spec.labels[ImageUpdates.label] } == [common, common, "@daily"])
+        let hints = ["a", "b"].map { "services.\($0): x-auto-update skips it, because it has the label \(label)" }
+        #expect(plan.warnings.map(\.message) == (isSkipped ? hints : []))
+        #expect(plan.warnings.allSatisfy { $0.cause == .hint })
+    }
+
+    @Test func `Only a service's own false is recorded, and it ends a schedule in a label`() throws {
+        let plan = try load(
+            """
+            x-auto-update: false
+            services:
+              a: {image: web}
+              b: {image: web, x-auto-update: false, deploy: {labels: {swarm.auto-update: "@weekly"}}}
+            """)
+        #expect(plan.services.map(\.spec.optsOutOfUpdates) == [false, true])
+        #expect(plan.services.allSatisfy { $0.spec.labels[ImageUpdates.label] == nil })
+    }
+
     @Test func `A misplaced key is named, and its false holds`() throws {
         let plan = try load(
             """

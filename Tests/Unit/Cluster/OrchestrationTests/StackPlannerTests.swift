@@ -70,6 +70,13 @@ import Testing
         #expect(reason("postgres:16", isAwaited: true) == nil)
     }
 
+    @Test func `An opt-out from image updates is no change, which would run a hook`() {
+        var manual = spec("a")
+        manual.labels[ServiceSpec.manualUpdatesLabel] = "true"
+        #expect(words(planner([WantedService(manual)], over: [spec("a")]).steps()) == ["keep a"])
+        #expect(words(planner([WantedService(spec("a"))], over: [manual]).steps()) == ["keep a"])
+    }
+
     @Test func `A failed lookup keeps the digest, and a moved tag replaces it`() {
         let running = [spec("a", "docker.io/library/app:1@sha256:aa")]
         var wanted = WantedService(spec("a"))
