@@ -27,6 +27,8 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         public var SkippedBecause: String?
         /// Whether a request that names the service takes ``NewerDigest``.
         public var CanUpdate = false
+        /// Why `stack update` takes the service only if it is named: a clause.
+        public var LeftOutBecause: String?
         public var Updating = false
         public var Error: String?
         /// The end of the running image's probation, while that lasts.
@@ -41,6 +43,10 @@ public struct ImageCheck: Codable, Hashable, Sendable {
     /// The time of this check, or else of the last regular one.
     public var CheckedAt: String?
     public var Services: [Service] = []
+    /// The data that an update backs up first, and the other written data, in words. Only the deployers of the stack
+    /// in the request get them, and ``Service/LeftOutBecause``, from 0.9.0 on.
+    public var Saved: [String]?
+    public var Unsaved: [String]?
 
     public init(Check: String) { self.Check = Check }
 }

@@ -57,7 +57,12 @@ extension EngineAPI {
         var images = WatchedImage.all(in: tables) { spec in
             (stack == nil || spec.stack == stack) && (asks ? rights.mayDeploy(spec.stack) : rights.mayView(spec.stack))
         }
-        guard asks else { return ImageCheck(images, for: rights, in: tables) }
+        func findings() -> ImageCheck {
+            var check = ImageCheck(images, for: rights, in: tables)
+            if let stack, rights.mayDeploy(stack) { check.describeUpdate(of: images, ofStack: stack, in: tables) }
+            return check
+        }
+        guard asks else { return findings() }
         if let stack, images.isEmpty {
             throw Failure(.notFound, "stack \(stack) does not exist, is a preview, or is not yours")
         }
@@ -65,7 +70,7 @@ extension EngineAPI {
         let answers = await imageChecks.answers(
             to: images.flatMap(\.questions), within: ImageUpdateLimits.requestedCheckTime)
         for index in images.indices { images[index].take(answers) }
-        var check = ImageCheck(images, for: rights, in: tables)
+        var check = findings()
         check.CheckedAt = cluster.now().rfc3339
         return check
     }

@@ -3,8 +3,24 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Recovering
+import Updating
 
 extension Advice {
+    /// One piece for a cluster with databases, until it has a recovery kit or any `x-backup`.
+    static func noBackup(in tables: ClusterTables) -> [Advice] {
+        guard tables.cluster?.kit == nil, tables.services.sorted.allSatisfy(\.spec.backupLabels.isEmpty),
+            case let names = tables.databasesWithData, !names.isEmpty
+        else { return [] }
+        var advice = Advice(
+            kind: .noBackup, subject: "cluster", summary: "The cluster has databases, but no scheduled backup")
+        advice.details = [
+            "A lost disk or a bad update would cost the data of \(names.joined(separator: ", ")).",
+            "If a database needs no backup, write `x-backup: false` at its volume or service.",
+        ]
+        advice.remedies = [Docker.Remedy("Back up all data", "swarmctl", "kit", "create", "FILE", "--to", "REPOSITORY")]
+        return [advice]
+    }
+
     static func unsavedData(in tables: ClusterTables) -> [Advice] {
         Dictionary(grouping: tables.undecidedData(tables.kitScope), by: \.data.name).map { name, places in
             let nodes = places.map(\.node.hostname).sorted().joined(separator: ", ")

@@ -15,6 +15,7 @@ package struct Advice: Hashable, Sendable {
         case newerImage = "newer-image"
         case newerTag = "newer-tag"
         case uncheckedImage = "unchecked-image"
+        case noBackup = "no-backup"
         case noFailover = "no-failover"
         case nodeShortfall = "node-shortfall"
         case taskShortfall = "task-shortfall"
@@ -54,7 +55,7 @@ package struct Advice: Hashable, Sendable {
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
-            unsavedData(in: tables), newerImages(in: tables),
+            unsavedData(in: tables), noBackup(in: tables), newerImages(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),

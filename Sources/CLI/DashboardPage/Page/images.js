@@ -6,20 +6,28 @@
 
 const shortDigest = digest => digest?.split(":").pop().slice(0, 12);
 
+// Managers before 0.9.0 name no data.
+function backupsBeforeUpdate({Saved, Unsaved}) {
+  if (!Saved) return "Only data with x-backup or in a recovery kit is backed up first.";
+  return (Saved.length ? `The managers first back up ${Saved.join(", ")}.` : "Nothing is backed up first.")
+    + (Unsaved.length ? ` Neither x-backup nor a recovery kit protects ${Unsaved.join(", ")}.` : "");
+}
+
 // Services with the same image may share a migration, so they are updated together.
-function takeImage(stack, row, rows, done) {
+function takeImage(stack, row, rows, backups, done) {
   const services = rows.filter(other => other.CanUpdate && other.Image === row.Image).map(other => other.Name);
   act({
     title: `Update ${services.join(", ")}`, verb: "Update", path: "stack/update", done,
     same: () => command("stack", "update", stack.name, ...services), wish: () => ({name: stack.name, services}),
-    cost: () => `Data that has a backup is saved first. Then the tasks are replaced with the newest ${row.Image}, and rolled back if `
-      + "it fails." + (row.SkippedBecause ? `\nAutomatic updates skip it: ${row.SkippedBecause}.` : ""),
+    cost: () => `${backups}\nThe tasks are replaced with the newest ${row.Image}. If that fails, they are rolled back, `
+      + "but a database that has already run on the new image keeps it. No rollback undoes changes of data."
+      + (row.SkippedBecause ? `\nAutomatic updates skip it: ${row.SkippedBecause}.` : ""),
   });
 }
 
 function imagesTab(stack, closed) {
   // The answer of a click is not stored. It holds for each service until that runs another image.
-  let asked = null, rows = [];
+  let asked = null, rows = [], backups = "";
   const {name} = stack, problem = element("p", {className: "bad"}), state = element("p", {className: "faint", role: "status"});
   const list = table([
     {title: "Service", text: row => row.Name}, {title: "Image", isLong: true, text: row => row.Image},
@@ -29,7 +37,7 @@ function imagesTab(stack, closed) {
     {title: "Auto-update", text: row => row.AutoUpdate},
     {title: "Note", isLong: true, text: row => row.Updating ? "Updating…" : row.Error ?? (row.SkippedBecause && `No automatic update: ${row.SkippedBecause}`)},
     {title: "", parts: row => onlyIf(row.CanUpdate && !row.Updating && mayDeploy(name), () => rowButton("Update", row.Name,
-      () => takeImage(stack, rows.find(other => other.Name === row.Name), rows, refresh)))},
+      () => takeImage(stack, rows.find(other => other.Name === row.Name), rows, backups, refresh)))},
   ], "This stack has no images to check.", row => row.Name);
   async function refresh() {
     let stored;
@@ -38,6 +46,7 @@ function imagesTab(stack, closed) {
     // A stored finding of the same digest also knows how its update has ended.
     rows = stored.Services.map(row => asked?.Services.find(own => own.Name === row.Name && own.RunningDigest === row.RunningDigest
       && !row.Updating && (!row.NewerDigest || own.NewerDigest !== row.NewerDigest)) ?? row);
+    backups = backupsBeforeUpdate(stored);
     list.show(rows);
     const time = asked?.CheckedAt ?? stored.CheckedAt;
     put(state, (time ? `Checked at ${clock(time)}. ` : "Not checked yet. ")

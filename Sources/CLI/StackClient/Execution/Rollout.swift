@@ -46,6 +46,7 @@ struct Rollout {
                 if journal.rollsBack { try await ending.finish(&journal) }
             }
             if !wait.detach { await notices.reportShortfalls() }
+            await notices.reportUnsavedData()
             await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
             return .succeeded
         } catch {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SourceSchema
 import SwarmClient
 
 /// Prints what the nodes find only once a deployment's tasks run.
@@ -23,6 +24,15 @@ struct RolloutNotices {
         {
             engine.output.warning("\(item.Summary). \(item.Details.joined(separator: " "))")
         }
+    }
+
+    /// Names the data that `x-auto-update` does not protect. It is only a hint, so the request may fail.
+    func reportUnsavedData() async {
+        guard plan.services.contains(where: { $0.spec.labels[ImageUpdates.label] != nil }),
+            let check = try? await engine.imageCheck(ofStack: plan.name, asks: false),
+            check.Services.contains(where: { $0.AutoUpdate != nil }), let hint = check.hintOnUnsavedData
+        else { return }
+        engine.output.warning(hint)
     }
 
     /// Names the folders that the deployment has created, and the new ones that a recovery kit lacks.

@@ -24,3 +24,12 @@ extension EngineClient {
         try await newer { try await post(["stacks", name, "update"], services.map { ("service", $0) }) }
     }
 }
+
+extension ImageCheck {
+    /// The hint about the data that an update does not protect; nil if there is none.
+    package var hintOnUnsavedData: String? {
+        guard let names = Unsaved, !names.isEmpty else { return nil }
+        return "an image update makes no backup of \(names.joined(separator: ", ")), and no rollback undoes what a new "
+            + "image does to data. Use x-backup or `swarmctl kit create`, or write `x-backup: false` if none is needed"
+    }
+}

@@ -5,12 +5,6 @@ import Primitives
 /// A path of one node with all that bind it, or an anonymous volume of plain containers. It has the rules of the table
 /// in "The backups of a recovery kit" of `docs/data/backups.md`.
 private struct BoundData {
-    /// Besides those of ``WrittenStore/mayHoldData(_:)``. The folders above them count too.
-    private static let systemFolders = [
-        "/bin", "/boot", "/lib", "/sbin", "/tmp/.X11-unix", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
-        "/var/lib/docker",
-    ].map(\.pathNames)
-
     let name: String
     let source: BoundSource?
     let isIncluded: Bool
@@ -61,9 +55,7 @@ private struct BoundData {
     var isListed: Bool {
         if isCreated { return true }
         if uses.isEmpty, containers.isEmpty { return isLeft }
-        let names = name.pathNames
-        let isOfSystem = Self.systemFolders.contains { names.starts(with: $0) || $0.starts(with: names) }
-        return isWanted || isWritten && WrittenStore.mayHoldData(name) && !isOfSystem
+        return isWanted || isWritten && CoveredData.mayHoldData(name)
     }
 
     private func isInProject(_ folder: String) -> Bool {
@@ -87,6 +79,21 @@ private struct BoundData {
 
     /// The cover of files for which the state has no room.
     var overflow: CoveredData.Cover { source?.kind == .file ? .open(.largeFile) : hasYes ? .kit : .open(.manyFiles) }
+}
+
+extension CoveredData {
+    /// Besides those of ``WrittenStore/mayHoldData(_:)``. The folders above them count too.
+    private static let systemFolders = [
+        "/bin", "/boot", "/lib", "/sbin", "/tmp/.X11-unix", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
+        "/var/lib/docker",
+    ].map(\.pathNames)
+
+    /// Whether a bind of the path may have a service's data, and not the system's files.
+    public static func mayHoldData(_ path: String) -> Bool {
+        let names = path.pathNames
+        return WrittenStore.mayHoldData(path)
+            && !systemFolders.contains { names.starts(with: $0) || $0.starts(with: names) }
+    }
 }
 
 extension DataUse {

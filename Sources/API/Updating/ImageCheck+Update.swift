@@ -1,0 +1,31 @@
+import ClusterModel
+public import ClusterState
+public import SourceSchema
+
+extension ImageCheck {
+    /// Adds what an update of the stack would back up and leave out.
+    ///
+    /// - Parameter images: those of ``Services``, in the same order.
+    public mutating func describeUpdate(of images: [WatchedImage], ofStack stack: String, in tables: ClusterTables) {
+        let saved = tables.saves(ofStack: stack).map { save -> String in
+            let (name, volumes) = (save.order.volume, save.node.description?.volumes)
+            let target = volumes?.named(name)?.data?.target ?? ""
+            return name.hasPrefix("/") ? name : target.isEmpty ? "volume \(name)" : "the unnamed volume at \(target)"
+        }
+        (Saved, Unsaved) = (Set(saved).sorted(), tables.unsavedData(ofStack: stack))
+        for (index, image) in images.enumerated() { Services[index].LeftOutBecause = image.reasonToLeaveOut }
+    }
+}
+
+extension WatchedImage {
+    /// Why an update of the whole stack skips the service. A schedule of its own outweighs an opt-out.
+    fileprivate var reasonToLeaveOut: String? {
+        let spec = service.spec
+        if spec.updateSchedule == nil {
+            if spec.optsOutOfUpdates { return "it has x-auto-update: false" }
+            if let label = spec.watchtowerOptOut { return "it has the label \(label)" }
+        }
+        if spec.mode.isJob, spec.schedule == nil { return "it is a job without a schedule, which would run again" }
+        return hold?.reason
+    }
+}
