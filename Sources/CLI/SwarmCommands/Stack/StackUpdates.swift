@@ -8,20 +8,24 @@ struct StackUpdate: WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Take services of a stack to the newest images of their tags",
         discussion: """
-            As with x-auto-update, the managers save the data that has a backup, deploy one image after the other, and roll \
-            back one that fails. Nothing else changes. If you interrupt this command, the update goes on.
+            As with x-auto-update, the managers back up the data that has x-backup or a recovery kit, deploy one image \
+            after the other, and roll back one that fails. Nothing else changes. If you interrupt this command, the update goes on.
+
+            Without names, it skips the services that automatic updates skip, those with `x-auto-update: false` or \
+            Watchtower's opt-out label, and jobs without a schedule.
 
             EXAMPLE: swarmctl stack update shop web worker
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Name of the stack", transform: Pasted.name) var stack: String
-    @Argument(help: "Services to update") var services: [String]
+    @Argument(help: "Services to update (default: all that are not skipped)") var services: [String] = []
 
     func run(_ engine: EngineClient) async throws {
         let before = try await engine.imageCheck(ofStack: stack, asks: false).Services
         let known = try await engine.deployments(ofStack: stack).map(\.ID)
-        let names = try await engine.beginUpdate(ofStack: stack, services: services)
+        let names = try await begin(engine)
+        if names.isEmpty { return Console.row("No service is left to update.") }
         Console.row("Updating \(names.joined(separator: ", "))")
         var rows: [ImageCheck.Service]
         repeat {
