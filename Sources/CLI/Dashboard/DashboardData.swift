@@ -81,8 +81,11 @@ extension EngineClient {
         let query = [wish.backup.map { ("snapshot", $0) } ?? ("undo", "last")]
         let plan = try await restore(stack: wish.name, query, isDryRun: wish.isDryRun)
         if wish.isDryRun { return plan }
-        let report = try await awaitRestore(plan.Number, ofStack: wish.name) { _ in }
+        var report = try await awaitRestore(plan.Number, ofStack: wish.name) { _ in }
         if report.State == .failed { throw CommandFailure(report.Status) }
+        report.Warnings = try await awaitServices(
+            after: report, ofStack: wish.name, failing: plan.Failing, timeout: .seconds(CommandLimits.waitSeconds),
+            showsMistakes: false)
         return report
     }
 

@@ -10,12 +10,13 @@ struct StackSnapshot {
     /// IDs of the tasks created from their service's newest spec.
     private var current: Set<String>
 
-    init(at stack: String, _ engine: EngineClient) async throws {
-        let label = EngineClient.stackFilter(stack)
-        services = try await engine.get(["services"], try EngineClient.filters([label]), as: [Docker.Service].self)
+    /// - Parameter stack: nil for all services.
+    init(at stack: String?, _ engine: EngineClient) async throws {
+        let labels = stack.map { [EngineClient.stackFilter($0)] } ?? []
+        services = try await engine.get(["services"], try EngineClient.filters(labels), as: [Docker.Service].self)
         // A task that only one of the two lists has does not count as done.
-        async let upToDate = engine.upToDateTasks([label])
-        tasks = try await engine.get(["tasks"], try EngineClient.filters([label]), as: [Docker.Task].self)
+        async let upToDate = engine.upToDateTasks(labels)
+        tasks = try await engine.get(["tasks"], try EngineClient.filters(labels), as: [Docker.Task].self)
         tasksByService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
         current = try await upToDate
     }

@@ -36,10 +36,11 @@ extension Docker.KitProgress {
         (Services, Steps) = (tables.services.count, tables.stepsOfRecovery)
         Restoring = tables.nextRecovery(on: tables.availableNodes)?.group.map(\.title) ?? []
         Faults = tables.lostData.filter { !$0.fault.isEmpty }.map { "\($0.title) is not restored: \($0.fault)" }
-        for service in tables.services.sorted where service.spec.schedule == nil {
-            guard let (reason, needsUser) = tables.recoveryDelay(of: service) else { continue }
-            if needsUser, tables.isStuckAfterRecovery(service) { Faults.append("\(service.spec.name) cannot start") }
-            if needsUser { Waiting[service.spec.name] = reason } else { Starting[service.spec.name] = reason }
+        for service in tables.services.sorted {
+            guard let reason = tables.glance(at: service) else { continue }
+            let (name, obstacle) = (service.spec.name, tables.recoveryObstacle(of: service))
+            if obstacle != nil, tables.isStuckAfterRecovery(service) { Faults.append("\(name) cannot start") }
+            if let obstacle { Waiting[name] = obstacle } else { Starting[name] = reason }
         }
     }
 }

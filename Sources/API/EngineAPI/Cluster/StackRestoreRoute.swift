@@ -57,6 +57,8 @@ enum StackRestoreRoute: SubjectRoute {
             let changes = try plan.changes()
             report = Docker.StackRestoreReport(plan.restore, in: tables)
             report.Warnings = plan.warnings
+            report.Failing = tables.failingNeighbours(
+                of: plan.restore.items.map(\.data), among: tables.services(ofStack: stack), at: api.cluster.now())
             return query.flag("dry-run") ? [] : changes
         }
         return report
@@ -104,6 +106,19 @@ extension Docker.Remedy {
             return step
         }
     }
+
+    /// The way back to the image of the backup, by the name of each service that has another one now.
+    public static func images(changedSince data: [LostData], of services: [Service], in tables: ClusterTables)
+        -> [String: Docker.Remedy]
+    {
+        services.reduce(into: [:]) { steps, service in
+            guard let former = tables.formerImage(of: service, at: data) else { return }
+            let (name, image) = (service.spec.name, service.spec.task.container.image)
+            steps[name] = Docker.Remedy(
+                "The image of \(name) has changed since the backup, to \(image). To run the former one",
+                "swarmctl", "service", "update", "--image", former, name)
+        }
+    }
 }
 
 extension Docker.StackRestoreReport {
@@ -118,9 +133,9 @@ extension Docker.StackRestoreReport {
             (item.Backup, item.Size, item.KeptAs) = (data.snapshot, data.bytes, stored.aside)
             return item
         }
-        for service in tables.services(ofStack: restore.stack) where State == .done && service.spec.schedule == nil {
-            Starting[service.spec.name] = tables.recoveryDelay(of: service)?.reason
-        }
+        let services = State == .done ? tables.services(ofStack: restore.stack) : []
+        for service in services { Starting[service.spec.name] = tables.glance(at: service) }
+        ChangedImages = Docker.Remedy.images(changedSince: restore.items.map(\.data), of: services, in: tables)
     }
 
     private static func status(of restore: StackRestore) -> String {

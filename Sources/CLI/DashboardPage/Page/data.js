@@ -43,7 +43,7 @@ function restoreStack(name, backup, done) {
     },
     waiting: () => "The cluster is restoring the data. It goes on if you close this.",
     outcome: report => [[`${report.Status}. To undo this: ${command("stack", "restore", name, "--undo", String(report.Number))}`,
-      ...migrations(report)].join("\n"), report.Migrations.length ? "busy" : "good"],
+      ...report.Warnings, ...migrations(report)].join("\n"), report.Warnings.length || report.Migrations.length ? "busy" : "good"],
   });
 }
 

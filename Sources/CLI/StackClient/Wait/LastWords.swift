@@ -50,10 +50,12 @@ extension EngineClient {
     }
 
     /// Appends the logs of the tasks that caused a failure, because the exit code alone rarely explains it.
-    package func explained(_ failure: CommandFailure, by culprits: [Culprit]) async -> CommandFailure {
+    package func explained(_ failure: CommandFailure, by culprits: [Culprit], blamesSettings: Bool = true) async
+        -> CommandFailure
+    {
         var failure = failure
         for task in Culprit.shown(of: culprits).map(\.task) {
-            failure.message += await lastWords(of: task).map { "\n" + $0 }.joined()
+            failure.message += await lastWords(of: task, blamesSettings: blamesSettings).map { "\n" + $0 }.joined()
         }
         return failure
     }
@@ -79,11 +81,14 @@ extension EngineClient {
     }
 
     /// The end of a task's log under a heading, and the remedy for its failure.
-    func lastWords(of task: Docker.Task) async -> [String] {
+    ///
+    /// - Parameter blamesSettings: false if the task's data has changed, and not its spec.
+    func lastWords(of task: Docker.Task, blamesSettings: Bool = true) async -> [String] {
         let log = await excerpt(of: task)
         // A measured cause replaces the usual remedy for a crash or a failed check.
         let isExplained = task.Status.cause == .outOfMemory || task.Status.knownCause == .missingCheck
         if !isExplained, !task.findings(among: .limits).isEmpty { return log + task.findings(among: .limits) }
+        if !blamesSettings, task.Status.cause == .nonZeroExit { return log }
         return log + (task.remedy.map { [$0] } ?? [])
     }
 

@@ -10,8 +10,9 @@ package struct MistakeNotices {
     private var watch = MistakeWatch()
     private let start = ContinuousClock.now
     private var namedFindings: Set<String> = []
+    private let blamesSettings: Bool
 
-    package init() {}
+    package init(blamesSettings: Bool = true) { self.blamesSettings = blamesSettings }
 
     /// Whether a service's tasks run a known database, from more than one image.
     private static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
@@ -45,7 +46,7 @@ package struct MistakeNotices {
         for notice in watch.notices(about: services, at: .now - start, date: LocalTime.now) {
             guard let task = tasks.first(where: { $0.ID == notice.task }) else { continue }
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
-            let lines = await engine.lastWords(of: task)
+            let lines = await engine.lastWords(of: task, blamesSettings: blamesSettings)
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }

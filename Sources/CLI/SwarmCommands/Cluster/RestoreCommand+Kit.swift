@@ -2,6 +2,7 @@ import ArgumentParser
 import AsyncHTTPClient
 import ByteStreams
 import ClusterModel
+import Deploying
 import DockerSchema
 import LinuxSystem
 import NIOCore
@@ -51,7 +52,7 @@ struct KitRestoreOptions: ParsableArguments {
 
     private static let path = ["swarm", "restore", "kit"]
     private static let pollInterval = Duration.milliseconds(200)
-    /// The wait for services ends when nothing has changed for so long: if some are starting, if these may depend on
+    /// The wait for services ends when nothing has changed for so long: if some are starting, if these fail and may depend on
     /// others that need the user, and if only the latter are left.
     private static let timeouts = (
         starting: Duration.seconds(300), mixed: Duration.seconds(30), waiting: Duration.seconds(5)
@@ -91,7 +92,7 @@ struct KitRestoreOptions: ParsableArguments {
         if isNew {
             Console.line("The cluster has started after \(Humanize.seconds(.now - began)); waiting for its services")
         }
-        let progress = try await awaitServices(engine)
+        let (progress, failure) = try await awaitServices(of: plan, engine)
         let open = progress.Starting.merging(progress.Waiting) { $1 }
         Console.line(
             "\nThe \(isNew ? "" : "rest of the ")\(drill ? "drill" : "recovery") took \(Humanize.seconds(.now - began)): "
@@ -114,12 +115,8 @@ struct KitRestoreOptions: ParsableArguments {
         }
         let renews = !drill && (access.isGiven || hasMoved || sharesRootKey)
         show(migrations + progress.Steps + (renews ? [renewal] : []), file)
-        if !progress.Faults.isEmpty {
-            throw CommandFailure(progress.Faults.map(BackupText.printable).joined(separator: "\n"))
-        }
-        if !progress.Starting.isEmpty {
-            throw CommandFailure("not all services have started: `swarmctl status` shows why")
-        }
+        let errors = progress.Faults.map(BackupText.printable) + (failure.map { [$0.message] } ?? [])
+        if !errors.isEmpty { throw CommandFailure(errors.joined(separator: "\n")) }
     }
 
     /// - Returns: nil if an earlier run has started the cluster.
@@ -200,20 +197,46 @@ struct KitRestoreOptions: ParsableArguments {
         text.replacing("--kit FILE", with: Docker.Remedy("", "--kit", file).Command)
     }
 
-    private func awaitServices(_ engine: EngineClient) async throws -> Docker.KitProgress {
-        var (changed, fewest, restoring) = (ContinuousClock.now, Int.max, [String]())
+    /// - Returns: the progress, with the watch's open services as `Starting`, and the error if these fail the recovery.
+    private func awaitServices(of plan: Docker.KitPlan?, _ engine: EngineClient) async throws
+        -> (Docker.KitProgress, CommandFailure?)
+    {
+        func begin() -> RestoreWait {
+            RestoreWait(
+                engine, stack: nil, timeout: Self.timeouts.starting, neighbours: plan?.Failing, showsMistakes: true)
+        }
+        var (wait, changed, fewest, restoring) = (begin(), ContinuousClock.now, Int.max, [String]())
         while true {
-            let progress = try await engine.get(Self.path, as: Docker.KitProgress.self)
-            let open = progress.Starting.count + progress.Waiting.count
+            var progress = try await engine.get(Self.path, as: Docker.KitProgress.self)
             for title in progress.Restoring where !restoring.contains(title) {
                 Console.line("Restoring \(BackupText.printable(title))")
             }
             restoring = progress.Restoring
+            // Programs may crash until the data of another service is back.
+            if !restoring.isEmpty { wait = begin() }
+            let watch = try await wait.poll(without: Array(progress.Waiting.keys))
+            let open = watch.open.count + progress.Waiting.count
             if open < fewest || !restoring.isEmpty { (changed, fewest) = (.now, open) }
-            let timeout =
-                progress.Waiting.isEmpty
-                ? Self.timeouts.starting : progress.Starting.isEmpty ? Self.timeouts.waiting : Self.timeouts.mixed
-            if restoring.isEmpty, open == 0 || changed + timeout < .now { return progress }
+            let (quiet, needsUser) = (ContinuousClock.now - changed, !progress.Waiting.isEmpty)
+            let isOver =
+                switch watch.verdict {
+                case .converged: !needsUser || quiet > Self.timeouts.waiting
+                case .failed: true
+                case .waiting, .timedOut:
+                    quiet > Self.timeouts.starting && watch.open.contains { $0.progress.watchTime == .zero }
+                        || needsUser && quiet > Self.timeouts.mixed
+                            && watch.open.contains { !$0.progress.problems.isEmpty }
+                }
+            if isOver, restoring.isEmpty {
+                progress.Starting = watch.open.reduce(into: [:]) { reasons, service in
+                    let isOld = wait.neighbours.contains(service.name)
+                    reasons[service.name] = service.reason + (isOld ? "; it was failing before the backup too" : "")
+                }
+                if wait.neighbours.isSuperset(of: progress.Starting.keys) { return (progress, nil) }
+                var failure = CommandFailure("not all services have started: `swarmctl status` shows why")
+                if drill { failure.message += ". A program that needs the internet cannot reach it in a drill" }
+                return (progress, await wait.explained(failure, images: plan?.ChangedImages))
+            }
             try await Task.sleep(for: Self.pollInterval)
         }
     }

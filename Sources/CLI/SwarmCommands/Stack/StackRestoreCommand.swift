@@ -1,4 +1,5 @@
 import ArgumentParser
+import Deploying
 package import DockerSchema
 import LinuxSystem
 import Primitives
@@ -59,13 +60,17 @@ struct StackRestoreCommand: WaitingCommand {
             "interrupted, but the cluster goes on by itself: `\(undoing)` cancels the restore, or undoes it"
         }
         defer { interruption.end() }
+        let failing = report.Failing
         report = try await engine.awaitRestore(report.Number, ofStack: stack) { if !wait.quiet { Console.line($0) } }
         if report.State == .failed {
             if isCancelled { return Console.line(BackupAnswer.withLocalTimes(report.Status)) }
             throw CommandFailure(BackupAnswer.withLocalTimes(report.Status))
         }
         for line in report.outcome(stack: stack) { Console.line(line) }
-        try await awaitServices(engine)
+        let warnings = try await engine.awaitServices(
+            after: report, ofStack: stack, failing: failing, timeout: try wait.limit(), showsMistakes: true)
+        for warning in warnings { Console.warning(warning) }
+        Console.line(warnings.isEmpty ? "Stack \(stack) runs." : "The other services of stack \(stack) run.")
     }
 
     private func query() throws -> [(String, String)] {
@@ -103,19 +108,6 @@ struct StackRestoreCommand: WaitingCommand {
         try Listing(columns: columns, rows: rows).print(try OutputOptions.parse([]))
         for warning in plan.Warnings { Console.warning(BackupAnswer.withLocalTimes(warning)) }
     }
-
-    private func awaitServices(_ engine: EngineClient) async throws {
-        let deadline = try wait.limit().map { ContinuousClock.now + $0 }
-        while let starting = try await engine.restores(ofStack: stack).last?.Starting, !starting.isEmpty {
-            if let deadline, deadline < .now {
-                let reasons = starting.sorted(by: <).map { "\n  \($0.key): \(BackupText.printable($0.value))" }
-                throw CommandFailure(
-                    "the data is restored, but not all services run:" + reasons.joined(), status: .timedOut)
-            }
-            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
-        }
-        Console.line("Stack \(stack) runs.")
-    }
 }
 
 extension EngineClient {
@@ -148,6 +140,30 @@ extension EngineClient {
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }
         throw CommandFailure("the cluster no longer knows the restore \(number) of stack \(name)")
+    }
+
+    /// Watches the stack's services start on the restored data.
+    ///
+    /// - Parameter failing: those of the answer that began the restore.
+    /// - Returns: a warning for each of these that is still not up.
+    package func awaitServices(
+        after report: Docker.StackRestoreReport, ofStack name: String, failing: [String]?, timeout: Duration?,
+        showsMistakes: Bool
+    ) async throws -> [String] {
+        var wait = RestoreWait(self, stack: name, timeout: timeout, neighbours: failing, showsMistakes: showsMistakes)
+        var watch = try await wait.poll()
+        while watch.verdict == .waiting {
+            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
+            watch = try await wait.poll()
+        }
+        let reasons = watch.open.map { "\($0.name): \(BackupText.printable($0.reason))" }
+        if watch.verdict == .converged { return reasons.map { "\($0); it was failing before the restore too" } }
+        let text = (["the data is restored, but not all services run:"] + reasons).joined(separator: "\n  ")
+        let status: CommandFailure.Status = if case .timedOut = watch.verdict { .timedOut } else { .notReached }
+        var failure = await wait.explained(CommandFailure(text, status: status), images: report.ChangedImages)
+        failure.message +=
+            "\nThe restored data stays. To undo this: swarmctl stack restore \(name) --undo \(report.Number)"
+        throw failure
     }
 }
 

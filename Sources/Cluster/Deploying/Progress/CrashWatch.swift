@@ -10,6 +10,8 @@ struct CrashWatch: Sendable {
     private let created: Set<String>
     /// How long a task without a health check or readiness probe may need before it serves.
     private let startTime: Duration
+    /// Exceptions to ``startTime``, by the names of services.
+    var startTimes: [String: Duration] = [:]
     /// The names of the services that were not up at the last look.
     private var awaited: [String] = []
     /// IDs of the tasks that had started when `awaited` last changed.
@@ -31,7 +33,7 @@ struct CrashWatch: Sendable {
 
     /// - Returns: why services have failed, by their names; empty while one of them may still come up.
     mutating func verdicts(of services: [StackProgress.Member], date: Timestamp) -> [String: String] {
-        let open = services.filter { !$0.isDone || !$0.progress.running.allSatisfy { isUp($0, date: date) } }
+        let open = services.filter { !isUp($0, date: date) }
         if open.map(\.name) != awaited {
             (awaited, changedAt) = (open.map(\.name), date)
             early = Set(services.flatMap(\.facts.tasks).filter { $0.state >= .starting }.map(\.id))
@@ -53,7 +55,11 @@ struct CrashWatch: Sendable {
         return hasEnded ? reasons.filter { awaited.contains($0.key) } : [:]
     }
 
-    private func isUp(_ task: TaskFacts, date: Timestamp) -> Bool {
-        task.health == .healthy || task.isReady == true || task.since.map { date - $0 >= startTime } == true
+    private func isUp(_ service: StackProgress.Member, date: Timestamp) -> Bool {
+        let time = startTimes[service.name] ?? startTime
+        return service.isDone
+            && service.progress.running.allSatisfy { task in
+                task.health == .healthy || task.isReady == true || task.since.map { date - $0 >= time } == true
+            }
     }
 }

@@ -26,7 +26,7 @@ public struct ServiceFacts: Hashable, Sendable {
     public let name: String
     public var mode: Mode
     /// Oldest first.
-    public let tasks: [TaskFacts]
+    public internal(set) var tasks: [TaskFacts]
     public var restart = RestartPolicy()
     public var monitor = Duration.zero
     public var update: Update?

@@ -1,7 +1,7 @@
 public import ClusterModel
 public import Primitives
 
-/// Decides whether the services of a deployment or a rollback have converged. A client that waits asks it after each
+/// Decides whether the services of a deployment, rollback or restore have converged. A client that waits asks it after each
 /// poll, and the leader does for a deployment without a client.
 public struct StackWatch: Sendable {
     public enum Verdict: Hashable, Sendable {
@@ -17,6 +17,8 @@ public struct StackWatch: Sendable {
     private var firstStarts: [String: FirstStartWatch] = [:]
     /// The start periods of the services whose new command has to listen. Their updates accept one that listens nowhere.
     private var listenerTimeouts: [String: Duration] = [:]
+    /// The start periods of the services whose tasks have to open their former ports, although no update watches them.
+    private var portTimeouts: [String: Duration] = [:]
     private var commands: NewCommandWatch
     private var crashes: CrashWatch?
     private var convergedSince: Duration?
@@ -44,6 +46,19 @@ public struct StackWatch: Sendable {
         guard let timeout else { return }
         let created = Set(services.filter { $0.action == .create }.map(\.name)).subtracting(patient)
         crashes = CrashWatch(created: created, timeout: timeout, isPatient: !countsAllFailures)
+    }
+
+    /// Watches services that start on restored data like new ones with a stated `monitor`.
+    init(restarting specs: [ServiceSpec], timeout: Duration?) {
+        var plan = DeploymentPlan(services: specs.map { PlannedService($0.name, .create) })
+        for index in plan.services.indices { plan.services[index].isMonitored = true }
+        self.init(stack: specs.first?.stack ?? "", timeout: timeout, plan: plan)
+        for spec in specs {
+            portTimeouts[spec.name] = spec.startTimeout
+            // Only a service with data may need the whole timeout, as a database that replays its log does.
+            guard let timeout, spec.task.container.mounts.allSatisfy(\.readOnly) else { continue }
+            crashes?.startTimes[spec.name] = max(timeout / WaitLimits.startTimesPerTimeout, WaitLimits.listenTimeout)
+        }
     }
 
     /// Judges these services only by whether they run, however soon their tasks fail.
@@ -107,6 +122,10 @@ public struct StackWatch: Sendable {
             {
                 progress.verdict = now < limit ? .working : .failed(problem)
                 progress.problems.append(problem)
+            }
+            for task in service.facts.tasks where task.knownCause == .portClosed && !task.state.isTerminal {
+                guard let limit = portTimeouts[name], date - (task.since ?? date) >= limit else { continue }
+                progress.verdict = .failed("\(task.name): the start period ended while \(task.message)")
             }
             commands.judge(&progress, of: service.facts, at: now, date: date)
             all.services[index].progress = progress

@@ -29,15 +29,13 @@ extension ClusterTables {
         }
     }
 
-    /// Why the service is not back; nil if it is.
-    public func recoveryDelay(of service: Service) -> (reason: String, needsUser: Bool)? {
-        var known = facts(of: service, for: .blank)
-        // An update that had failed before the loss says nothing about the recovery.
-        known.update = nil
-        let (state, all) = (Convergence(known), tasks(of: service.id))
-        let open = all.filter { $0.isActive && !$0.status.state.isTerminal }
-        if state.verdict == .converged || state.isJob && open.isEmpty { return nil }
-        if all.isEmpty, service.spec.mode == .global { return ("no node fits it", true) }
+    /// Why the service is not up at this moment, for clients that do not watch it; nil if it is.
+    public func glance(at service: Service) -> String? { RestoreWatch.glance(at: facts(of: service, for: .blank)) }
+
+    /// Why a service that is not up cannot start without the user; nil if it may.
+    public func recoveryObstacle(of service: Service) -> String? {
+        let all = tasks(of: service.id)
+        if all.isEmpty, service.spec.mode == .global { return "no node fits it" }
         // A drill rejects tasks that would reach beyond the machine.
         let spec = service.spec.task
         if cluster?.isDrill == true,
@@ -48,14 +46,10 @@ extension ClusterTables {
                 }),
             let task = all.first(where: { $0.status.state == .rejected })
         {
-            return (task.status.error, true)
+            return task.status.error
         }
-        if let stuck = open.first(where: { $0.status.state == .pending && !$0.status.error.isEmpty }),
-            !all.contains(where: { $0.status.state == .failed || $0.status.state == .rejected })
-        {
-            return (stuck.status.error, true)
-        }
-        return (state.problems.first ?? state.summary, false)
+        if all.contains(where: { $0.status.state == .failed || $0.status.state == .rejected }) { return nil }
+        return all.first { $0.isActive && $0.status.state == .pending && !$0.status.error.isEmpty }?.status.error
     }
 
     /// Whether a task waits for something that no further node brings, such as data without a backup.

@@ -57,8 +57,10 @@ final class KitRestoreAdapter: KitRestorePort {
         line.Plan = .init(
             plan.restoring.tables, local: plan.local.map(\.data), images: plan.manifest.images.count,
             warnings: plan.warnings)
-        line.Plan?.Migrations = Docker.Remedy.migrations(
-            missedBy: plan.local.map(\.data) + plan.restoring.tables.lostData, in: plan.saved)
+        let (data, services) = (plan.local.map(\.data) + plan.restoring.tables.lostData, plan.saved.services.sorted)
+        line.Plan?.Migrations = Docker.Remedy.migrations(missedBy: data, in: plan.saved)
+        line.Plan?.ChangedImages = Docker.Remedy.images(changedSince: data, of: services, in: plan.saved)
+        line.Plan?.Failing = plan.saved.failingNeighbours(of: data, among: services, at: plan.manifest.savedAt)
         report(line)
         for title in plan.manifest.boundFiles { report(.init("The state has the bound files of \(title)")) }
         for item in plan.local where !isMember { try item.checkReplaceable() }

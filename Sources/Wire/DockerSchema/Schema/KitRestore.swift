@@ -50,6 +50,9 @@ extension Docker {
         public var Warnings: [String] = []
         /// Migrations that ran after the backups, each with the command that repeats it.
         public var Migrations: [Remedy]?
+        /// As in ``StackRestoreReport``.
+        public var Failing: [String]?
+        public var ChangedImages: [String: Remedy]?
         public var Steps: [Remedy] = []
 
         public init() {}

@@ -25,9 +25,13 @@ extension Docker {
         public var Data: [Item] = []
         /// Only in the answer to the request for a restore.
         public var Warnings: [String] = []
+        /// The services that are failing already and do not fail the restore. Only in that answer too.
+        public var Failing: [String]?
         public var Migrations: [Remedy] = []
         /// Once it is done: the services that do not run yet, each with the reason.
         public var Starting: [String: String] = [:]
+        /// Once it is done: the services whose image differs from the backup's, each with the way back.
+        public var ChangedImages: [String: Remedy]?
 
         public init() {}
     }

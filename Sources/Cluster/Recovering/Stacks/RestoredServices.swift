@@ -1,0 +1,31 @@
+public import ClusterModel
+public import ClusterState
+import Deploying
+import Orchestration
+public import Primitives
+
+/// The past of the services that start on restored data, as far as the restore's verdict needs it.
+extension ClusterTables {
+    /// The names of the services that are failing before this data is restored, and do not fail the restore. If a server
+    /// on that data is failing, none of its stack is among them, because the others may fail for lack of it.
+    public func failingNeighbours(of data: [LostData], among services: [Service], at now: Timestamp) -> [String] {
+        let users = Set(data.flatMap(\.services))
+        let failing = services.filter { service in
+            isFailing(service, at: now) && tasks(of: service.id).contains { !$0.status.error.isEmpty }
+        }.map(\.spec)
+        let servers = failing.filter {
+            users.contains($0.name) && (!$0.isSetUp || $0.task.container.runsDatabaseServer)
+        }
+        return failing.filter { spec in !servers.contains { $0.stack == spec.stack } }.map(\.name)
+    }
+
+    /// The image that a service had at the backup of its own data, or else of its stack's; nil if it still has it.
+    public func formerImage(of service: Service, at data: [LostData]) -> String? {
+        let own = data.filter { $0.services.contains(service.spec.name) }
+        let shared = data.filter { specs(using: $0).contains { $0.stack != nil && $0.stack == service.spec.stack } }
+        guard let time = (own.isEmpty ? shared : own).map(\.savedAt).min() else { return nil }
+        let history = RevisionHistory(of: service, in: self).entries
+        let image = (history.last { $0.since <= time } ?? history.first)?.services.first?.task.container.image
+        return image == service.spec.task.container.image ? nil : image
+    }
+}
