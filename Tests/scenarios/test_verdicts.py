@@ -245,10 +245,8 @@ class RestoresOfMixedStacks(RestoreCase):
         slow_start = "sleep 15; exec httpd -f -h /www"
         self.deploy(self.stack(slow_start, **others))
         self.shell("touch /data/rows")
-        self.deploy(self.stack(slow_start, mail=service("sleep 1; false"), **others), "--detach")
-        tasks = {"service": [f"{self.name}_mail"]}
-        self.becomes(lambda: "failed" in [it["Status"]["State"] for it in self.bed.get("/tasks", filters=tasks)], True)
-        self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/deployments")[0].get("EndedAt") is not None, True)
+        broken = self.stack(slow_start, mail=service("sleep 1; false"), **others)
+        self.fails_with("_mail", self.deploy, broken, "--timeout=10s")
         self.back_up()
         restored, recovered = self.restore_stack(), self.restore_kit("--drill")
         for result in restored, recovered:
