@@ -38,8 +38,9 @@ public struct RestoreWatch: Sendable {
         (verdict, open) = (result.verdict, result.progress.open)
         // A neighbour may recover with the others, so it is awaited until it fails again.
         let isExcused = open.allSatisfy { service in
-            let hasFailed = service.progress.watchTime == .zero && service.facts.tasks.contains { !$0.error.isEmpty }
-            return neighbours.contains(service.name) && (hasFailed || verdict != .waiting)
+            let hasFailed = service.facts.tasks.contains { !$0.error.isEmpty || $0.state.isTerminal }
+            return neighbours.contains(service.name)
+                && (hasFailed && service.progress.watchTime == .zero || verdict != .waiting)
         }
         if isExcused, !open.isEmpty { verdict = .converged }
     }

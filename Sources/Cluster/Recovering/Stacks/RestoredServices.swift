@@ -11,7 +11,9 @@ extension ClusterTables {
     public func failingNeighbours(of data: [LostData], among services: [Service], at now: Timestamp) -> [String] {
         let users = Set(data.flatMap(\.services))
         let failing = services.filter { service in
-            isFailing(service, at: now) && tasks(of: service.id).contains { !$0.status.error.isEmpty }
+            // The others are only starting.
+            isFailing(service, at: now)
+                && tasks(of: service.id).contains { !$0.status.error.isEmpty || $0.status.state == .complete }
         }.map(\.spec)
         let servers = failing.filter {
             users.contains($0.name) && (!$0.isSetUp || $0.task.container.runsDatabaseServer)
