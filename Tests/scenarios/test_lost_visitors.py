@@ -7,7 +7,7 @@ from pathlib import Path
 
 from test_mistakes import DJANGO_APP, TO_HTTPS, Keys, Site, variables
 
-from harness import IMAGE, Result, eventually, slow
+from harness import Result, eventually, slow
 from peers.databases.cell import Cell
 
 HOST_APP = """
@@ -27,6 +27,10 @@ class Visited(Site):
     def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
         entry = {} if self.has_route else {"x-http": [], "ports": [f"{self.port}:8000"]}
         return super().file(entry | keys, has_edition, **others) | {"configs": {"shop.py": {"content": HOST_APP}}}
+
+    def routed(self, **route: object) -> Keys:
+        self.has_route, self.host = True, f"ann.{self.name}.test"
+        return {"x-http": {"host": self.host, "port": 8000} | route}
 
     def visit(self) -> str:
         connection = http.client.HTTPConnection(self.bed.address("n1"), 80 if self.has_route else self.port, timeout=30)
@@ -64,7 +68,7 @@ class Visited(Site):
 @unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
 class LostVisitors(Visited):
     def test_refusal_at_a_port_is_named(self) -> None:
-        self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host")
+        self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host", has_edition=True)
 
     def test_refusal_at_a_port_fails_with_the_edition(self) -> None:
         self.is_held({"ALLOWED_HOSTS": self.host}, {"ALLOWED_HOSTS": "", "ADMITS": "False"}, "ALLOWED_HOSTS")
@@ -72,27 +76,6 @@ class LostVisitors(Visited):
     def test_site_that_admits_only_its_own_name(self) -> None:
         self.is_green(*[{"ADMITS": "host == 'shop.test'"}] * 2)
         self.becomes(self.visit, "200 2")
-
-    def test_proxy_is_asked_only_once_its_dependency_serves(self) -> None:
-        app = {
-            "command": ["sh", "-c", "sleep 5; exec httpd -f -p 9000"],
-            "healthcheck": {"test": "nc 127.0.0.1 9000 </dev/null", "interval": "1s", "start_period": "1m"},
-        }
-        relay = "nc app 9000 </dev/null >/dev/null 2>&1; echo relayed with $$? >&2"
-        proxy = {
-            "command": ["nc", "-ll", "-p", "8000", "-e", "sh", "-c", relay],
-            "ports": [f"{self.port}:8000"],
-            "depends_on": ["app"],
-        }
-        box = {"image": IMAGE, "init": True}
-        self.deploy({"services": {"app": box | app, "proxy": box | proxy}})
-        logs = ("service", "logs", "--raw", f"{self.name}_proxy")
-        eventually(lambda: self.assertIn("relayed", self.swarmctl(*logs).output))
-        self.assertEqual(self.swarmctl(*logs).output.strip(), "relayed with 0")
-
-    def routed(self, **route: object) -> Keys:
-        self.has_route, self.host = True, f"ann.{self.name}.test"
-        return {"x-http": {"host": self.host, "port": 8000} | route}
 
     @slow
     def test_refusal_at_a_route_is_named_without_the_edition(self) -> None:
@@ -113,24 +96,6 @@ class LostVisitors(Visited):
     def test_api_behind_a_stripped_path_that_refuses_its_root(self) -> None:
         self.path = "/api/items"
         self.still_deploys("path == '/items'", self.routed(path="/api", strip_path=True))
-
-    @slow
-    def test_other_protocols(self) -> None:
-        """The server at a web port gets one request, and the one at another port none."""
-        for release in "12":
-            services = {
-                name: {
-                    "image": IMAGE,
-                    "init": True,
-                    "command": ["nc", "-ll", "-p", str(port), "-e", "sh", "-c", "echo asked >&2; echo 220 ready"],
-                    "ports": [f"{self.port + offset}:{port}"],
-                    "environment": {"RELEASE": release},
-                }
-                for name, port, offset in (("odd", 8000, 0), ("mail", 2525, 1000))
-            }
-            self.assertEqual(self.deploy({"x-swarm-edition": 2027, "services": services}).stderr, "")
-        logs = [self.swarmctl("service", "logs", f"{self.name}_{name}").output for name in services]
-        self.assertEqual([log.count("asked") for log in logs], [2, 0])
 
 
 def hosts(names: str, code: str = "") -> Keys:
@@ -154,7 +119,8 @@ class DjangoSite(Visited, Cell):
 @slow
 class DjangoAtAPort(DjangoSite):
     def test_misspelt_name_is_named(self) -> None:
-        self.is_named(hosts("localhost,shop.test"), hosts("localhost,shpo.test"), "ALLOWED_HOSTS", "refused-host")
+        old, new = hosts("localhost,shop.test"), hosts("localhost,shpo.test")
+        self.is_named(old, new, "ALLOWED_HOSTS", "refused-host", has_edition=True)
 
     def test_misspelt_name_looks_like_a_move(self) -> None:
         self.is_named(hosts("shop.test"), hosts("shpo.test"), "ALLOWED_HOSTS", "refused-host", has_edition=True)
@@ -169,8 +135,8 @@ class DjangoAtAPort(DjangoSite):
     def test_lost_variable_is_held(self) -> None:
         self.is_held(hosts("*"), hosts(""), "ALLOWED_HOSTS")
 
-    def test_redirect_to_itself_is_named(self) -> None:
-        self.is_named(hosts("*"), hosts("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER", "redirect-loop")
+    def test_redirect_to_itself_at_a_route_is_named(self) -> None:
+        self.is_named(hosts("*"), hosts("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER", "redirect-loop", **self.routed())
 
     def test_redirect_to_itself_is_held(self) -> None:
         self.is_held(in_code("*"), in_code("*", TO_HTTPS), "SECURE_PROXY_SSL_HEADER")

@@ -255,6 +255,9 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var isMember = false
     /// Whether the task has yet to pass the health check that its replica's last task has failed.
     public var followsUnhealthy = false
+    /// Whether the task is meant to run, and listens at a TCP port or has passed its check. False from a leader before
+    /// 0.9.0.
+    public var isListening = false
     /// Whether its replica has been unready for long enough to suggest a deadlock. Each node measures that itself.
     public var isLongUnready = false
     /// The task's labels of ``AllowedClients`` for ``ports``.
@@ -313,6 +316,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(19, "is_stopping", &isStopping)
         try coder.field(20, "is_member", &isMember)
         try coder.field(21, "follows_unhealthy", &followsUnhealthy)
+        try coder.field(22, "is_listening", &isListening)
         try coder.map(30, "allowed_clients", &allowedClients)
     }
 }

@@ -21,6 +21,8 @@ public struct ServiceTraits: Hashable, Sendable {
     public var isRequestGuessed = false
     /// See ``FirstAnswer/keepVisitorsLabel``.
     public var keepsVisitors = false
+    /// Whether the service is complete once its tasks have exited with 0.
+    public var mayComplete = false
 
     public init() {}
 
@@ -34,6 +36,7 @@ public struct ServiceTraits: Hashable, Sendable {
             probeHost = http.host(among: spec.httpRoutes)
         }
         keepsVisitors = spec.labels[FirstAnswer.keepVisitorsLabel] == "true"
+        mayComplete = spec.mode.isJob || spec.task.restart.condition != .any
         noteRequest(among: spec.httpRoutes)
     }
 
@@ -57,6 +60,7 @@ extension ServiceTraits: StructMessage {
         try coder.field(6, "route_request", &routeRequest)
         try coder.field(7, "is_request_guessed", &isRequestGuessed)
         try coder.field(8, "keeps_visitors", &keepsVisitors)
+        try coder.field(9, "may_complete", &mayComplete)
     }
 }
 

@@ -33,7 +33,7 @@ public enum AgentLimits {
     static let refusalTimeout = Duration.seconds(10)
     /// Timeout of one request for a new task's first answer. Frameworks compile and connect during that request.
     static let firstAnswerTimeout = Duration.seconds(30)
-    /// Timeout of one request of a ``VisitorCheck``, and the pause before it repeats one.
+    /// Timeout of a ``VisitorCheck``'s request to a program that may not speak HTTP, and the pause between requests.
     static let visitTimeout = Duration.seconds(10)
     static let visitInterval = Duration.seconds(2)
     /// Ports that a task's status names in one list.

@@ -161,7 +161,7 @@ struct WebDefaults {
 
     private mutating func keepVisitors(of service: inout ServicePlan) {
         let (label, labels) = (FirstAnswer.keepVisitorsLabel, service.spec.labels)
-        guard service.spec.ports.contains(where: \.isUsualForHTTP), labels[label] == nil,
+        guard service.spec.ports.contains(where: \.mayKeepVisitors), labels[label] == nil,
             !Readiness.Label.probes.contains(where: { labels[$0.rawValue] != nil })
         else { return }
         service.spec.labels[label] = "true"

@@ -48,9 +48,9 @@ public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension PortConfig {
-    /// Whether web servers commonly use the port. Only such ports get a request unasked, because other protocols log it
-    /// as an attack, or ban its sender.
-    public var isUsualForHTTP: Bool {
+    /// Whether ``FirstAnswer/keepVisitorsLabel`` covers the port. This only limits that label's requests, which Redis
+    /// logs as an attack and mail servers answer with a ban. The number alone never causes a request.
+    public var mayKeepVisitors: Bool {
         switch targetPort {
         case 80, 3000...3009, 4000, 5000...5009, 8000...8099, 8888: `protocol` == .tcp
         default: publishedPort == 80 && `protocol` == .tcp

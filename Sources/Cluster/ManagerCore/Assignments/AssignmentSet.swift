@@ -361,6 +361,10 @@ extension ClusterTask {
         let isStarting = isAnswer && status.state == .starting && status.container?.health == .starting
         let isStopping = !isAnswer && !isLost && status.state >= .starting
         let idleNames = isStarting || isStopping ? self.ownNames(on: NodeNames(nodeID, description)) : []
+        let isListening =
+            desiredState <= .running && status.isFullyServing
+            && status.container.map { !$0.listeningPorts.isEmpty || $0.health == .healthy || $0.isReady == true }
+                == true
         return usedNetworks.map { attachment in
             var endpoint = NetworkEndpoint(
                 network: attachment.network, task: id, node: nodeID, address: attachment.address,
@@ -372,7 +376,7 @@ extension ClusterTask {
                 httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:], isCanary: isCanary,
                 lacksPort: isServing && status.lacksPort)
             (endpoint.idleNames, endpoint.isStopping) = (idleNames, isStopping && !idleNames.isEmpty)
-            endpoint.isMember = isMember
+            (endpoint.isMember, endpoint.isListening) = (isMember, isListening)
             if !endpoint.ports.isEmpty, spec.container.hasGuards {
                 for port in endpoint.ports {
                     // The standard form has a bounded length.

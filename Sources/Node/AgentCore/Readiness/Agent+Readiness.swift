@@ -11,12 +11,14 @@ extension Agent {
     ) -> [Directive] {
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
         ports[id]?.onScan(open, local: local, now: now)
+        if ports[id]?.hasRequest == true, case let listen = dependenciesListen(record.task) {
+            ports[id]?.awaitsDependency = !listen
+        }
         if sidecarIDs[id] != nil, case let otherServes = serving.hasOther(than: record.task) {
             ports[id]?.followSidecars(otherServes: otherServes)
         }
         var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
-        let isEarly = ports[id]?.mayPostponeVisit(now: now) == true && hasStartingDependency(record.task)
-        if !isEarly, let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
+        if let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
         return directives + nextScan(of: id, now: now)
     }
 

@@ -18,6 +18,8 @@ struct PortMonitor: Sendable {
     private var onLoopbackSince: Instant?
     var firstAnswer: FirstAnswerMonitor?
     var visitors: VisitorCheck?
+    /// The opposite of ``Agent/dependenciesListen(_:)`` at the last scan that found ``hasRequest``.
+    var awaitsDependency = false
     private var firstEntryPortAt: Instant?
     private var verdict = ServingRule.Verdict.serves
     /// Whether the task has passed the rule. It keeps its clients from then on, whichever ports it closes.
@@ -66,16 +68,16 @@ struct PortMonitor: Sendable {
 
     /// The request for the task's first answer, if one is due.
     mutating func dueProbe(now: Instant) -> Readiness? {
-        hasPassed || unansweredPort == nil ? dueVisit(now: now) : firstAnswer?.dueProbe(now: now)
+        hasPassed || unansweredPort == nil || !mayAsk ? dueVisit(now: now) : firstAnswer?.dueProbe(now: now)
     }
 
-    /// Whether the task is new, and no client waits for its visit.
-    func mayPostponeVisit(now: Instant) -> Bool {
-        visitors?.holds == false && now - startedAt < AgentLimits.firstAnswerTimeout
-    }
+    var hasRequest: Bool { !hasPassed && unansweredPort != nil || visitors?.isFinished == false }
+
+    /// Before the dependencies listen, a request is sent only if clients are kept away until its answer.
+    private var mayAsk: Bool { !awaitsDependency || !verdict.takesClients && verdict.awaited.isSubset(of: open) }
 
     mutating func dueVisit(now: Instant) -> Readiness? {
-        visitors.map { open.contains($0.port) } == true ? visitors?.dueProbe(now: now) : nil
+        mayAsk && visitors.map { open.contains($0.port) } == true ? visitors?.dueProbe(now: now) : nil
     }
 
     private var unansweredPort: UInt16? {
@@ -129,9 +131,11 @@ struct PortMonitor: Sendable {
                 let hasPredecessor = record.task.predecessorPorts != nil
                 verdict = ServingRule.Verdict(takesClients: isReturn, awaited: [port], failsUpdate: hasPredecessor)
                 // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
-                if isReturn, firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
+                if isReturn, awaitsDependency || firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
             }
-            if verdict == .serves, let visitors, visitors.holds, open.contains(visitors.port) {
+            if verdict == .serves, let visitors, visitors.holds, open.contains(visitors.port),
+                otherServes || !awaitsDependency || visitors.refusal(at: now) != nil
+            {
                 verdict = ServingRule.Verdict(takesClients: !otherServes, awaited: [visitors.port], failsUpdate: true)
             }
             if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }

@@ -42,13 +42,23 @@ extension Agent {
         return .readiness(hosts: hosts)
     }
 
-    /// Whether a service in its `depends_on` has tasks, of which none serves. A request would do harm then: nginx shuns
-    /// servers that have refused one for ten seconds.
-    func hasStartingDependency(_ task: ClusterTask) -> Bool {
-        traits(of: task).dependencies.contains { name in
-            let serving = endpoints.values.filter { $0.value.serviceName == name }.map(\.value.isServing)
-            return !serving.isEmpty && !serving.contains(true)
+    /// Whether every service that the task depends on, also indirectly, is known to listen or to be complete. A request
+    /// does harm before that: nginx shuns a server for ten seconds once it has refused a connection.
+    func dependenciesListen(_ task: ClusterTask) -> Bool {
+        var (pending, seen) = ([traits(of: task)], Set([task.serviceName]))
+        while let names = pending.popLast()?.dependencies {
+            // The list has each name with and without the stack's prefix.
+            for name in names where !names.contains("\(task.spec.stack)_\(name)") && seen.insert(name).inserted {
+                guard let traits = services.values.first(where: { $0.name == name && $0.traits != nil })?.traits else {
+                    return false
+                }
+                let own = endpoints.values.filter { $0.value.serviceName == name }.map(\.value)
+                let listens = own.contains(where: \.isServing) && own.allSatisfy { !$0.isServing || $0.isListening }
+                guard listens || own.isEmpty && traits.mayComplete else { return false }
+                pending.append(traits)
+            }
         }
+        return true
     }
 
     private func routeHost(of task: ClusterTask) -> String? {

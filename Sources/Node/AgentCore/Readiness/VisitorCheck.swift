@@ -3,9 +3,10 @@ import Primitives
 
 /// Finds the addresses at which a stack's new task admits visitors, and compares them with its predecessor's.
 ///
-/// It covers the tasks without a ``FirstAnswer`` or a readiness probe. The host name of a published port's visitors is
-/// unknown, and healthy applications refuse most names, so a refusal counts only where the predecessor was admitting.
-/// It fails an update only if the versions' own variables show that it concerns visitors.
+/// It covers the tasks with a route or ``FirstAnswer/keepVisitorsLabel``, and without a ``FirstAnswer`` or a readiness
+/// probe. The host name of a published port's visitors is unknown, and healthy applications refuse most names, so a
+/// refusal counts only where the predecessor was admitting. It fails an update only if the versions' own variables show
+/// that it concerns visitors.
 struct VisitorCheck: Sendable {
     /// Parts of the names of variables that list an application's host names.
     private static let hostVariables = ["ALLOWED_HOST", "TRUSTED_HOST", "TRUSTED_DOMAIN"]
@@ -14,6 +15,8 @@ struct VisitorCheck: Sendable {
     /// Follows an admitted address that the version's variables do not state. ``VersionPorts/anyAddress`` takes its
     /// place if they have `*`.
     private static let guessMark = "?"
+    /// The addresses of a program that gave no answer in HTTP. Nodes of 0.8.0 read them as none.
+    private static let notHTTP = [guessMark]
 
     let port: UInt16
     /// The route's address, or those from the task's variables.
@@ -30,11 +33,15 @@ struct VisitorCheck: Sendable {
     var isStrict = false
     /// The verdict on each address: one of ``TaskFindings/refusals``, or empty if it is admitted.
     private var answers: [String: TaskFindings] = [:]
-    private var pending: (address: String, since: Instant)?
+    private var pending: String?
     private var firstAskedAt: Instant?
     private var retryAt: Instant?
-    /// Set when the program gives no usable answer, as one that does not speak HTTP.
+    /// Set when the program gives no usable answer.
     private var isAbandoned = false
+    /// Set when the program at a published port, or a predecessor, was silent or answered in another protocol.
+    private var lacksHTTP = false
+    /// A program that is known to speak HTTP may load for longer, since silence ends the check.
+    private var timeout = AgentLimits.firstAnswerTimeout
     private var loss: (kind: TaskFindings, since: Instant)?
 
     /// - Parameter machine: the node's own address, without a port.
@@ -53,9 +60,13 @@ struct VisitorCheck: Sendable {
             former.removeAll { $0 != request.address }
             return
         }
-        guard let published = task.ports.filter(\.isUsualForHTTP).min(by: { $0.targetPort < $1.targetPort }) else {
-            return nil
-        }
+        guard traits?.keepsVisitors == true,
+            let published = task.ports.filter(\.mayKeepVisitors).min(by: { $0.targetPort < $1.targetPort })
+        else { return nil }
+        let known = task.predecessorPorts?.admittedAddresses ?? []
+        lacksHTTP = known == Self.notHTTP
+        isAbandoned = lacksHTTP
+        if known.isEmpty { timeout = AgentLimits.visitTimeout }
         let lists = Self.hostLists(in: container.environment)
         let names = lists.joined().filter { !Self.loopbackHosts.contains($0) }
         port = published.targetPort
@@ -68,7 +79,7 @@ struct VisitorCheck: Sendable {
         fallbacks = [bound.flatMap { $0 == "0.0.0.0" ? nil : $0 } ?? machine, "localhost"].map { $0 + suffix }
         servesTLS = task.ports.contains { !Self.tlsPorts.isDisjoint(with: [$0.targetPort, $0.publishedPort]) }
         if task.predecessorPorts?.ports.contains(port) != true { former = [] }
-        isStrict = traits?.keepsVisitors == true && !former.isEmpty
+        isStrict = !former.isEmpty
     }
 
     private static func hostLists(in environment: [String]) -> [[Substring]] {
@@ -95,11 +106,13 @@ struct VisitorCheck: Sendable {
         return isAbandoned ? nil : wanted.first { answers[$0] == nil }
     }
 
+    var isFinished: Bool { nextAddress == nil && !holds }
+
     /// See ``ContainerStatus/admittedAddresses``. Empty until all answers are in, so that they cost one report.
     var admittedAddresses: [String] {
-        guard nextAddress == nil, !holds else { return [] }
+        guard isFinished else { return [] }
         if case let own = admitted(among: stated), !own.isEmpty { return own }
-        return admitted(among: fallbacks + former).first.map { [$0, mark] } ?? []
+        return admitted(among: fallbacks + former).first.map { [$0, mark] } ?? (lacksHTTP ? Self.notHTTP : [])
     }
 
     var findings: TaskFindings { isStrict ? [] : loss?.kind.union(.lostVisitors) ?? [] }
@@ -117,19 +130,20 @@ struct VisitorCheck: Sendable {
         guard pending == nil, retryAt ?? now <= now else { return nil }
         if holds, nextAddress == nil { for address in stated + former { answers[address] = nil } }
         guard let address = nextAddress else { return nil }
-        (pending, firstAskedAt) = ((address, now), firstAskedAt ?? now)
+        (pending, firstAskedAt) = (address, firstAskedAt ?? now)
         let host = address.prefix { $0 != "/" }
         let http = Readiness.HTTP(port: port, path: String(address.dropFirst(host.count)), statuses: [100...499])
-        return Readiness(.http(http.visiting(String(host))), timeout: AgentLimits.visitTimeout)
+        return Readiness(.http(http.visiting(String(host))), timeout: timeout)
     }
 
     mutating func onAnswer(_ answer: ProbeAnswer, now: Instant) {
-        guard let (address, since) = pending else { return }
+        guard let address = pending else { return }
         pending = nil
         guard answer.fault == nil else {
-            let isLoading = (502...504).contains(answer.httpStatus ?? 0) || now - since >= AgentLimits.visitTimeout
+            let isLoading = (502...504).contains(answer.httpStatus ?? 0)
             let hasTime = now - (firstAskedAt ?? now) < AgentLimits.firstAnswerTimeout
             isAbandoned = loss == nil && !(isLoading && hasTime)
+            lacksHTTP = isAbandoned && answer.httpStatus == nil && !fallbacks.isEmpty
             return pause(now: now)
         }
         answers[address] = servesTLS && answer.refusal == .redirectLoop ? [] : answer.refusal ?? []

@@ -11,7 +11,9 @@ import Testing
 
     private let start = Instant(nanoseconds: 1_000_000_000)
 
-    private func begin(_ hosts: String, after former: [String], port: UInt16 = 8000, keeps: Bool) -> VisitorCheck? {
+    private func begin(_ hosts: String, after former: [String], port: UInt16 = 8000, keeps: Bool = true)
+        -> VisitorCheck?
+    {
         var task = ClusterTask(
             id: TaskID(value: 1), serviceID: ServiceID(value: 1), slot: 1, name: "a_web.1", serviceName: "a_web",
             serviceVersion: 2, spec: TaskSpec(container: ContainerSpec(image: "web")),
@@ -29,10 +31,10 @@ import Testing
         return VisitorCheck(record, traits: traits, machine: "10.0.0.1")
     }
 
-    private func run(_ hosts: String, after former: [String] = [], keeps: Bool = true, loops: Bool = false) throws
+    private func run(_ hosts: String, after former: [String] = [], loops: Bool = false) throws
         -> VisitorCheck
     {
-        var check = try #require(begin(hosts, after: former, keeps: keeps))
+        var check = try #require(begin(hosts, after: former))
         let names = hosts.split(separator: "/").last?.split(separator: ",") ?? []
         while case .http(let http)? = check.dueProbe(now: start)?.probe {
             let host = try #require(http.headers["Host"]).prefix { $0 != ":" }
@@ -56,11 +58,11 @@ import Testing
         ("shop.test", "shop.test/localhost", .fails), ("*", "localhost", .fails),
     ]
 
-    @Test(arguments: updates, [true, false])
-    func onlyALossCounts(update: (String, String, Outcome), hasEdition: Bool) throws {
+    @Test(arguments: updates)
+    func onlyALossCounts(update: (String, String, Outcome)) throws {
         let (old, new, outcome) = update
-        let second = try run(new, after: try run(old).admittedAddresses, keeps: hasEdition)
-        let fails = outcome == .fails && hasEdition
+        let second = try run(new, after: try run(old).admittedAddresses)
+        let fails = outcome == .fails
         #expect(second.holds == fails)
         #expect(second.refusal(at: start + AgentLimits.refusalTimeout)?.isLasting == (fails ? true : nil))
         #expect(second.findings == (fails || outcome == .passes ? [] : [.refusedHost, .lostVisitors]))
@@ -88,17 +90,33 @@ import Testing
         #expect(!check.holds && check.findings.isEmpty && check.admittedAddresses == ["shop.test/", "?"])
     }
 
-    @Test func otherProtocolsAreAskedOnceAtMost() throws {
-        #expect(begin("*", after: [], port: 25, keeps: true) == nil)
-        var check = try #require(begin("*", after: ["shop.test/"], keeps: true))
+    @Test(arguments: [80, 3000, 5000, 8080] as [UInt16]) func aPortsNumberCausesNoRequest(port: UInt16) {
+        #expect(begin("*", after: ["shop.test/"], port: port, keeps: false) == nil)
+    }
+
+    @Test(arguments: [[], ["shop.test/"]], [0, 10])
+    func otherProtocolsAreAskedOnceAtMost(former: [String], silentSeconds: Int) throws {
+        #expect(begin("*", after: former, port: 25) == nil)
+        var check = try #require(begin("*", after: former))
+        let first = check.dueProbe(now: start)
+        #expect(first?.timeout == (former.isEmpty ? AgentLimits.visitTimeout : AgentLimits.firstAnswerTimeout))
+        check.onAnswer(ProbeAnswer(fault: "no answer in HTTP"), now: start + .seconds(silentSeconds))
+        for _ in ["the task", "its successor", "the next one"] {
+            let again = check.dueProbe(now: start + .seconds(15))
+            #expect(again == nil && !check.holds && check.findings.isEmpty)
+            check = try #require(begin("*", after: check.admittedAddresses))
+        }
+    }
+
+    @Test func theSuccessorOfAServerErrorIsAsked() throws {
+        var check = try #require(begin("*", after: []))
         _ = check.dueProbe(now: start)
-        check.onAnswer(ProbeAnswer(fault: "the answer is not HTTP"), now: start)
-        let again = check.dueProbe(now: start + .seconds(5))
-        #expect(again == nil && !check.holds && check.findings.isEmpty)
+        check.onAnswer(ProbeAnswer(fault: "500", httpStatus: 500), now: start)
+        #expect(try run("shop.test", after: check.admittedAddresses).admittedAddresses == ["shop.test/"])
     }
 
     @Test func anUnavailableApplicationIsAwaitedForALimitedTime() throws {
-        var check = try #require(begin("*", after: ["shop.test/"], keeps: true))
+        var check = try #require(begin("*", after: ["shop.test/"]))
         for second in [0, 20, 40] {
             let probe = check.dueProbe(now: start + .seconds(second))
             check.onAnswer(ProbeAnswer(fault: "503", httpStatus: 503), now: start + .seconds(second))

@@ -384,6 +384,26 @@ import Testing
         #expect(isTold == (version == 1))
     }
 
+    @Test(arguments: ["port", "health", "probe"]) mutating func nodesLearnThatATaskListens(evidence: String) throws {
+        let (node, network) = (try node(), NetworkID(using: &random))
+        _ = register(node, session: 1, at: start)
+        var status = TaskStatus(state: .running, container: ContainerStatus(containerID: "c"), isServing: true)
+        let app = try task(on: node) {
+            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
+            $0.status = status
+        }
+        func listening(_ updates: [AssignmentItem]) -> [Bool] {
+            updates.compactMap { if case .endpoint(let sent) = $0 { sent.value.isListening } else { nil } }
+        }
+        let before = listening(messages(dispatcher.flush(tables: tables)).flatMap(\.updates))
+        if evidence == "port" { status.container?.listeningPorts = [9000] }
+        if evidence == "health" { status.container?.health = .healthy }
+        if evidence == "probe" { status.container?.isReady = true }
+        try apply([.observeTask(app.id, status)])
+        let after = listening(messages(dispatcher.flush(tables: tables)).flatMap(\.updates))
+        #expect(Set(before) == [false] && after == [true])
+    }
+
     /// While the service exists, connections to its virtual IP are refused immediately.
     @Test mutating func nodesKnowAVirtualIPWithoutAnyTask() throws {
         let (node, network) = (try node(), NetworkID(using: &random))
