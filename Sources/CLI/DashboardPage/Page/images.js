@@ -25,6 +25,11 @@ function takeImage(stack, row, rows, backups, done) {
   });
 }
 
+const newerTags = row => [
+  ...row.NewerImages.map(image => image === row.NewMajorImage ? row.NewMajorWarning : `image: ${image}`),
+  ...row.UncomparedBecause ? [`Cannot compare tags: ${row.UncomparedBecause}.`] : [],
+].join(" · ");
+
 function imagesTab(stack, closed) {
   // The answer of a click is not stored. It holds for each service until that runs another image.
   let asked = null, rows = [], backups = "";
@@ -33,7 +38,7 @@ function imagesTab(stack, closed) {
     {title: "Service", text: row => row.Name}, {title: "Image", isLong: true, text: row => row.Image},
     {title: "Running", text: row => shortDigest(row.RunningDigest)},
     {title: "Newer image", text: row => shortDigest(row.NewerDigest)},
-    {title: "Newer tags, for the file", isLong: true, text: row => row.NewerImages.map(image => `image: ${image}`).join(", ")},
+    {title: "Newer tags, for the file", isLong: true, text: newerTags},
     {title: "Auto-update", text: row => row.AutoUpdate},
     {title: "Note", isLong: true, text: row => row.Updating ? "Updating…" : row.Error ?? (row.SkippedBecause && `No automatic update: ${row.SkippedBecause}`)},
     {title: "", parts: row => onlyIf(row.CanUpdate && !row.Updating && mayDeploy(name), () => rowButton("Update", row.Name,
