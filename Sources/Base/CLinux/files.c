@@ -42,6 +42,14 @@ int clinux_is_mount_root(int fd) {
     return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
+int clinux_cached_identity(const char *path, uint64_t *device, uint64_t *inode) {
+    struct statx status;
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &status) < 0) return -1;
+    *device = makedev(status.stx_dev_major, status.stx_dev_minor);
+    *inode = status.stx_ino;
+    return 0;
+}
+
 int clinux_open_tree(int directory, const char *path, unsigned int flags) {
     return (int)syscall(SYS_open_tree, directory, path, flags);
 }

@@ -42,6 +42,7 @@ extension ClusterTask {
         @usableFromInline var ownerTask: TaskID?
         @usableFromInline var stopsAfter: Duration?
         @usableFromInline var killsAfter: Duration?
+        @usableFromInline var isSoleServer = false
 
         var boxed: Shared<RareFields>? { self == RareFields() ? nil : Shared(self) }
     }
@@ -76,6 +77,10 @@ extension ClusterTask.Fields {
     @inlinable public var rivals: [ServiceID] {
         get { rareBox?.value.rivals ?? [] }
         set { if newValue != rivals { rare.rivals = newValue } }
+    }
+    @inlinable public var isSoleServer: Bool {
+        get { rareBox?.value.isSoleServer ?? false }
+        set { if newValue != isSoleServer { rare.isSoleServer = newValue } }
     }
     @inlinable public var predecessorPorts: VersionPorts? {
         get { rareBox?.value.predecessorPorts }
@@ -155,6 +160,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.list(116, "volume_bindings", &rare.volumeBindings)
         try coder.list(140, "rivals", &rare.rivals)
         try coder.list(141, "protected_targets", &rare.protectedTargets)
+        try coder.field(142, "is_sole_server", &rare.isSoleServer)
         try coder.field(150, "owner_task", &rare.ownerTask)
         try coder.list(160, "created_folders", &rare.createdFolders)
         coder.uses(.boundFolder, if: !rare.createdFolders.isEmpty)

@@ -150,6 +150,8 @@ public struct ClusterTask: Sendable {
         get { box.fields.rivals }
         set { change { $0.rivals = newValue } }
     }
+    /// Whether the task's database must have no server outside of the tasks. Sent to the agent only, never stored.
+    @inlinable public var isSoleServer: Bool { box.fields.isSoleServer }
     /// Whether the task runs beside the old one of its slot, and gets only the share of its ``CanaryRule``.
     @inlinable public var isCanary: Bool {
         get { box.fields.isCanary }

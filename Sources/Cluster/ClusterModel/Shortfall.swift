@@ -20,6 +20,8 @@ public struct Shortfall: Hashable, Sendable {
         public static let mount = Kind(name: "mount")
         /// A task has such a folder inside a bind, and may never use it.
         public static let innerMount = Kind(name: "inner-mount")
+        /// A server outside of the tasks uses a running task's database.
+        public static let secondServer = Kind(name: "second-server")
     }
 
     static let maximumPerNode = 64

@@ -1,5 +1,5 @@
-import ClusterModel
-import Primitives
+public import ClusterModel
+public import Primitives
 
 /// Keeps a task from starting while a rival writes to one of its volumes. The managers say who is a rival, but only the
 /// node knows when a container has really exited.
@@ -38,6 +38,25 @@ extension Agent {
             return status
         }
         return nil
+    }
+
+    /// - Parameter server: the name of the ``OutsideServer`` on the task's database; nil if none was found.
+    public mutating func onServerSearch(_ id: TaskID, server: String?, now: Instant, wallClock: Timestamp)
+        -> [Directive]
+    {
+        guard var status = records[id]?.status, records[id]?.phase == .prepared else { return [] }
+        guard let server else {
+            records[id]?.serverSearch = .foundNone
+            // A task that has to wait for something else searches again afterwards.
+            defer { records[id]?.serverSearch = .due }
+            return reconcile(id, now: now, wallClock: wallClock)
+        }
+        status.error =
+            "waiting: \(server) serves the same database files, and two servers destroy them. Stop it first; the task "
+            + "then starts by itself"
+        status.statedCause = Cause(TaskCause.volumeHasWriter)
+        return (status == records[id]?.status ? [] : move(id, to: .prepared, status))
+            + [.searchServers(id, after: AgentLimits.serverSearchInterval)]
     }
 
     /// The task as the node prepares it. If all other tasks of its slot are stopping, it is prepared like the successor

@@ -10,6 +10,8 @@ public struct Agent: Sendable {
         case prepare(ClusterTask, [Secret], [Config])
         /// Cancel a preparation; it still completes with ``onPrepared``.
         case cancelPreparation(TaskID)
+        /// After the delay, search for a server outside of the tasks on the task's database → ``onServerSearch``.
+        case searchServers(TaskID, after: Duration)
         /// Start the created container → ``onStarted``, and ``onExited`` when it exits.
         case start(TaskID)
         /// Run the health check → ``onHealthResult``.
@@ -541,6 +543,10 @@ extension Agent {
             if let waiting = statusAwaitingWriter(record) {
                 waitingWriters.insert(id)
                 return waiting == record.status ? [] : move(id, to: .prepared, waiting)
+            }
+            if record.task.isSoleServer, record.serverSearch != .foundNone {
+                records[id]?.serverSearch = .underWay
+                return record.serverSearch == .due ? [.searchServers(id, after: .zero)] : []
             }
             let status = TaskStatus(
                 state: .starting, timestamp: wallClock, message: Agent.startingMessage,

@@ -3,6 +3,8 @@ public enum AgentLimits {
     public static let drainSeconds = 2
     /// How long tasks run on at a shutdown for those that depend on them.
     static let stopOrderTimeout = Duration.seconds(120)
+    /// Interval between searches while a task waits for a database server outside of the tasks.
+    static let serverSearchInterval = Duration.seconds(2)
     /// Minimum timeout for a heartbeat response, in seconds. Half the heartbeat period applies if that is longer.
     public static let heartbeatAnswerSeconds = 1
     /// Timeout for the response to a registration, in seconds.

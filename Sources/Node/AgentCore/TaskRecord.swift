@@ -34,6 +34,8 @@ public struct TaskRecord: Hashable, Sendable {
     var imagePorts: Set<UInt16> = []
     /// The container has inherited an anonymous volume that another task of its slot still had. Not saved either.
     var sharesSlotVolume = false
+    enum ServerSearch { case due, underWay, foundNone }
+    var serverSearch = ServerSearch.due
 
     public init(task: ClusterTask, phase: Phase, status: TaskStatus, isForgotten: Bool = false) {
         healthcheck = task.spec.container.healthcheck

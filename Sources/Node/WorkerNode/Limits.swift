@@ -20,6 +20,10 @@ enum WorkerLimits {
     /// Longest wait of a starting task for the node's routes to its dependencies. They usually take milliseconds.
     static let dependencyRoutesTimeout = Duration.seconds(5)
     static let dependencyRoutesPollInterval = Duration.milliseconds(5)
+    /// A task starts if the search for other servers of its database takes longer.
+    static let serverSearchTimeout = Duration.seconds(10)
+    /// The search compares a server's first descriptors, which include its locks and logs, with the data's topmost entries.
+    static let (serverDescriptors, databaseEntries) = (128, 4096)
     /// Interval between checks for an unresponsive manager.
     static let silenceCheck = Duration.milliseconds(200)
     /// Retry delay after a manager has rejected this node: it may be readmitted, or its clone may be gone.

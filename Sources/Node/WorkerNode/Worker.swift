@@ -456,6 +456,7 @@ public actor Worker {
         switch directive {
         case .prepare(let task, let secrets, let configs): prepare(task, secrets, configs)
         case .cancelPreparation(let id): work[id]?.cancel()
+        case .searchServers(let id, let delay): run { await self.searchServers(of: id, after: delay) }
         case .start(let id): start(id)
         case .probe(let id, let check, let timeout):
             run { [runtime] in
@@ -640,6 +641,16 @@ public actor Worker {
             id, ports?.open, local: ports?.local ?? [:], now: Clock.now, wallClock: Clock.wallTime)
         // Most scans change nothing. They skip resetting the timer, which looks at every task.
         if case .scanPorts? = directives.first { perform(directives[0]) } else { perform(directives) }
+    }
+
+    private func searchServers(of id: TaskID, after delay: Duration) async {
+        if delay > .zero { try? await Clock.sleep(for: delay) }
+        guard !isStopped, let record = agent[id], record.phase == .prepared else { return }
+        let (answers, feed) = AsyncStream.makeStream(of: String?.self)
+        run { [runtime] in feed.yield(await runtime.server(of: record.task, among: runtime.outsideServers())) }
+        run { if (try? await Clock.sleep(for: WorkerLimits.serverSearchTimeout)) != nil { feed.finish() } }
+        let server = await answers.first { @Sendable _ in true } ?? nil
+        act { $0.onServerSearch(id, server: server, now: $1, wallClock: $2) }
     }
 
     private func isRelieved(_ id: TaskID) -> Bool { agent.isRelieved(id) }

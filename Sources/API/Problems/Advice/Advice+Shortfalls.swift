@@ -61,20 +61,21 @@ extension ProblemSurvey {
         }
     }
 
-    func ofBareMountPoints() -> [Problem] {
+    /// - Parameter kind: `mount` or `secondServer`.
+    func ofTasks(meeting kind: Shortfall.Kind) -> [Problem] {
         var found: [ServiceID: Problem] = [:]
         for node in nodes {
-            for shortfall in node.shortfalls where shortfall.kind == .mount {
+            for shortfall in node.shortfalls where shortfall.kind == kind {
                 for service in tables.servicesMeeting(shortfall, on: node) {
-                    let name = service.spec.name
+                    let (name, isBare) = (service.spec.name, kind == .mount)
                     var problem = Problem(
-                        .mountMissing, .failure, of: .service(service.id), name: name,
-                        "Service \(name) runs on a bare mount point", since: nil)
+                        isBare ? .mountMissing : .secondServer, .failure, of: .service(service.id), name: name,
+                        "Service \(name) runs on " + (isBare ? "a bare mount point" : "data that has a second server"),
+                        since: nil)
                     let detail = "On \(tables.shownName(of: node.id)), \(shortfall.reason). \(shortfall.remedy)"
                     problem.details = (found[service.id]?.details ?? []) + [.open(detail)]
-                    problem.remedies = [
-                        Docker.Remedy("Once it is mounted", "swarmctl", "service", "update", "--force", name)
-                    ]
+                    let restart = Docker.Remedy("Once it is mounted", "swarmctl", "service", "update", "--force", name)
+                    problem.remedies = isBare ? [restart] : []
                     (problem.stack, problem.services) = (service.spec.stack, [name])
                     found[service.id] = problem
                 }

@@ -14,7 +14,7 @@ package struct Problem: Hashable, Sendable {
         case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
-        case dataLost, mountMissing
+        case dataLost, mountMissing, secondServer
         case condition(NodeCondition.Kind)
 
         /// The names are part of the API and of the metrics.
@@ -49,6 +49,7 @@ package struct Problem: Hashable, Sendable {
             case .dataLost: "data-lost"
             case .tunMissing: "tun-missing"
             case .mountMissing: "mount-missing"
+            case .secondServer: "second-server"
             case .condition(let kind): "node-\(kind)"
             }
         }

@@ -27,7 +27,8 @@ package struct ProblemSurvey {
         let lists: [[Problem]] = [
             survey.ofNodes(), survey.ofSources(), survey.ofServices(), survey.ofVolumes(), survey.ofCertificates(),
             survey.ofSubnets(), survey.ofDrains(), survey.ofReceivers(), survey.ofSavedState(),
-            survey.ofBareMountPoints(), survey.ofMissingTUNDevices(), survey.ofPorts(),
+            survey.ofTasks(meeting: .mount), survey.ofTasks(meeting: .secondServer), survey.ofMissingTUNDevices(),
+            survey.ofPorts(),
         ]
         return survey.nested(lists.flatMap { list in list.sorted { $0.name < $1.name } })
     }

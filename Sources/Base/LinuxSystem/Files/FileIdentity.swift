@@ -1,3 +1,4 @@
+import CLinux
 import Glibc
 
 /// Identifies an open file independently of its names.
@@ -16,6 +17,19 @@ public struct FileIdentity: Hashable, Sendable {
         try checked(fstat(descriptor.number, &status))
         device = UInt64(status.st_dev)
         inode = UInt64(status.st_ino)
+    }
+
+    /// Like ``init(path:)``, but does not ask the server of a share, which may hang, for the file's attributes.
+    public init?(cached path: String) {
+        (device, inode) = (0, 0)
+        guard clinux_cached_identity(path, &device, &inode) == 0 else { return nil }
+    }
+
+    /// The files that a process has open for writing, which the mode of each descriptor's link tells.
+    public static func written(by pid: Int32, among descriptors: some Sequence<Int>) -> [FileIdentity] {
+        var link = stat()
+        let paths = descriptors.map { "/proc/\(pid)/fd/\($0)" }
+        return paths.filter { lstat($0, &link) == 0 && link.st_mode & S_IWUSR != 0 }.compactMap { Self(cached: $0) }
     }
 
     /// Follows links. Returns nil if the path cannot be examined.

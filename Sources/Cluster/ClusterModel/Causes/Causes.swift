@@ -6,6 +6,7 @@ public enum TaskCause: String, CauseKind {
     /// Other tasks still mount one of its volumes with the former options.
     case volumeInUse = "volume-in-use"
     /// Another task writes to one of its volumes, and is not stopping. The subject is the name of that task's service.
+    /// Without a subject, the writer is a database server outside of the tasks.
     case volumeHasWriter = "volume-has-writer"
     /// The node with its volumes cannot take it. The subject is that node's hostname.
     case volumeNodeUnavailable = "volume-node-unavailable"

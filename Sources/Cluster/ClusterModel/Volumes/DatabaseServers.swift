@@ -12,6 +12,11 @@ extension ContainerSpec {
         "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
     ]
 
+    /// Red Hat's units start PostgreSQL as `postmaster`.
+    public static func isServerProcess(_ name: String) -> Bool {
+        name == "postmaster" || databaseServers.contains(name)
+    }
+
     public var runsDatabaseServer: Bool {
         guard let program = (command + arguments).first, !program.hasPrefix("-") else {
             return Self.databaseImages.contains(imageBaseName)
@@ -22,6 +27,14 @@ extension ContainerSpec {
     /// Whether the container runs a known database server, and the path is that server's usual data folder.
     public func servesDatabase(at target: String) -> Bool {
         Self.databaseFolders.contains { $0.pathNames == target.pathNames } && runsDatabaseServer
+    }
+
+    /// The writable folders in which the container serves a known database. `PGDATA` may choose one inside a mount.
+    public func dataFolders(imageEnvironment: [String] = []) -> [String] {
+        let stated = (imageEnvironment + environment).last { $0.hasPrefix("PGDATA=") } ?? ""
+        let folder = String(stated.dropFirst("PGDATA=".count))
+        return mounts.filter { !$0.readOnly && servesDatabase(at: $0.target) }
+            .map { (folder.pathNames.starts(with: $0.target.pathNames) ? folder : $0.target).plainPath }
     }
 
     /// Whether a mount at the target has a known database's files, whichever image serves them.

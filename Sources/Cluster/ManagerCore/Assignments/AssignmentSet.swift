@@ -117,6 +117,7 @@ extension ClusterTables {
                 // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
                 $0.rivals = spec == nil ? [ServiceID(value: 0)] : rivals(of: task.serviceID)
             }
+            $0.isSoleServer = !task.spec.container.dataFolders().isEmpty && spec?.sharesVolumes == false
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             $0.protectedTargets = spec?.unboundProtectedTargets(of: task) ?? []

@@ -12,10 +12,12 @@ public struct TaskShortfalls: Sendable {
 
     private var known: [TaskID: [Shortfall]] = [:]
     private var fstab = ""
+    /// The second servers of databases; nil if a search is due.
+    private var servers: [Shortfall]?
 
     public init() {}
 
-    public mutating func forgetFindings() { known = known.filter { $0.value.isEmpty } }
+    public mutating func forgetFindings() { (known, servers) = (known.filter { $0.value.isEmpty }, nil) }
 
     /// Returns one shortfall for each service and kind. A task is read once, and again when fstab changes.
     public mutating func measure(_ tasks: ContainerTasks?) async -> [Shortfall] {
@@ -32,8 +34,18 @@ public struct TaskShortfalls: Sendable {
         if !new.isEmpty, let read = try? await OwnThread.run("shortfalls", { try Self.read(new, tasks, fstab: text) }) {
             known.merge(read) { $1 }
         }
+        let databases = servers == nil ? running.filter(\.isSoleServer).sorted { $0.id < $1.id } : []
+        let outside = databases.isEmpty ? [] : await tasks.outsideServers()
+        var shared = servers ?? []
+        for task in databases {
+            guard let name = await tasks.server(of: task, among: outside) else { continue }
+            let reason = "\(name) serves the same files, and two servers destroy them"
+            shared.append(
+                .init(.secondServer, reason: reason, remedy: "Stop one, and check the data.", service: task.serviceID))
+        }
+        servers = shared
         var found: [Shortfall] = []
-        for item in known.filter({ !$0.value.isEmpty }).keys.sorted().flatMap({ known[$0] ?? [] })
+        for item in shared + known.filter({ !$0.value.isEmpty }).keys.sorted().flatMap({ known[$0] ?? [] })
         where !found.contains(where: { $0.service == item.service && $0.kind == item.kind }) {
             found.append(item)
         }

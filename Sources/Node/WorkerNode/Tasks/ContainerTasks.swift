@@ -25,7 +25,7 @@ public final class ContainerTasks: Sendable {
     private let logs: LogDefaults
     let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
-    private let plainContainer: @Sendable (String) async -> Container?
+    let plainContainer: @Sendable (String) async -> Container?
     let plainMounts: @Sendable () async -> [PlainMounts]
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])

@@ -319,6 +319,8 @@ extension SimulatedAgent {
         case .prepare(let task, _, _):
             later(5...300) { [self] in prepared(task) }
         case .cancelPreparation: break
+        case .searchServers(let id, _):
+            later(1...20) { [self] in act { $0.onServerSearch(id, server: nil, now: now, wallClock: wallClock) } }
         case .start(let id):
             requireFresh(id)
             leases.covered[id] = records[id].map { .init(of: $0.task) }

@@ -93,6 +93,38 @@ import Testing
         #expect(next.contains(.start(new.id)))
     }
 
+    @Test(arguments: [true, false]) mutating func aDatabaseWaitsForAnOutsideServer(getsLabel: Bool) {
+        var database = task { $0.change { $0.isSoleServer = true } }
+        let id = database.id
+        _ = assign([.task(database)])
+        let prepared = agent.onPrepared(id, .success(container), now: start, wallClock: clock)
+        #expect(prepared.last == .searchServers(id, after: .zero))
+        let found = agent.onServerSearch(id, server: "container old", now: start, wallClock: clock)
+        #expect(reported(found) == [.ready] && agent[id]?.status.cause == .volumeHasWriter)
+        #expect(agent[id]?.status.error.hasPrefix("waiting: container old serves") == true)
+        let again = agent.onServerSearch(id, server: "container old", now: start, wallClock: clock)
+        #expect(again == [.searchServers(id, after: .seconds(2))])
+        let unchanged = assign([.task(database)])
+        #expect(unchanged.count == 1 && agent[id]?.phase == .prepared)
+        database.change { $0.isSoleServer = false }
+        let next =
+            getsLabel ? assign([.task(database)]) : agent.onServerSearch(id, server: nil, now: start, wallClock: clock)
+        #expect(next.last == .start(id) && agent[id]?.status.error == "")
+        let late = agent.onServerSearch(id, server: "container old", now: start, wallClock: clock)
+        #expect(late.isEmpty)
+    }
+
+    @Test mutating func aDatabaseSearchesAgainAfterAnotherWait() {
+        var database = task { $0.change { $0.isSoleServer = true } }
+        run(database)
+        database.desiredState = .ready
+        _ = assign([.task(database)])
+        let held = agent.onServerSearch(database.id, server: nil, now: start, wallClock: clock)
+        database.desiredState = .running
+        let released = assign([.task(database)])
+        #expect(held.isEmpty && released.last == .searchServers(database.id, after: .zero))
+    }
+
     @Test(arguments: [true, false], [true, false])
     mutating func onlyAnHeirWaitsForAStoppingPredecessor(isStopping: Bool, hasVolume: Bool) {
         var old = task()

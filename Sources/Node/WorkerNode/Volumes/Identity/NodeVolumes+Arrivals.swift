@@ -105,19 +105,11 @@ extension NodeVolumes {
 
     /// The files of that folder's file system that any process has open for writing. Processes may end meanwhile.
     private static func writableInodes(onDiskOf folder: String) -> Set<UInt64> {
-        var (disk, file) = (stat(), stat())
-        guard stat(folder, &disk) == 0 else { return [] }
-        var found: Set<UInt64> = []
-        for process in (try? File.names(in: "/proc")) ?? [] where Int32(process) != nil {
-            for number in (try? File.names(in: "/proc/\(process)/fd")) ?? [] {
-                // The link's own mode tells how the file was opened.
-                let link = "/proc/\(process)/fd/\(number)"
-                guard lstat(link, &file) == 0, file.st_mode & S_IWUSR != 0, stat(link, &file) == 0,
-                    file.st_dev == disk.st_dev
-                else { continue }
-                found.insert(UInt64(file.st_ino))
-            }
+        guard let disk = FileIdentity(path: folder)?.device else { return [] }
+        let files = ((try? File.names(in: "/proc")) ?? []).compactMap { Int32($0) }.flatMap { pid in
+            FileIdentity.written(
+                by: pid, among: ((try? File.names(in: "/proc/\(pid)/fd")) ?? []).compactMap { Int($0) })
         }
-        return found
+        return Set(files.filter { $0.device == disk }.map(\.inode))
     }
 }

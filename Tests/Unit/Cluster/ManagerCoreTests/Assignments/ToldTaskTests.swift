@@ -105,6 +105,19 @@ import Testing
         #expect(try push("2") { $0.logins = [RegistryLogin.blank] } == [.everybody])
     }
 
+    @Test mutating func aDatabaseIsItsSoleServerUntilItsServiceSharesVolumes() throws {
+        var task = try run("postgres")
+        #expect(told(task)?.isSoleServer == false)
+        task.spec.container.mounts = [
+            Mount(source: .volume(name: "data", copiesImageContent: true), target: "/var/lib/postgresql/data")
+        ]
+        #expect(tables.assigned(task, isHeld: false).isSoleServer)
+        var service = try #require(tables.services[task.serviceID])
+        service.spec.labels = [WrittenStore.sharingLabel: "true"]
+        _ = try apply([.update(.service(service), bySpec: true)])
+        #expect(!tables.assigned(task, isHeld: false).isSoleServer)
+    }
+
     @Test mutating func tasksReportUsageOnceTheirServiceIsAutoscaled() throws {
         let task = try run("web")
         #expect(told(task)?.reportsUsage == false)
