@@ -26,10 +26,6 @@ struct Leadership {
     var reads = ReadQueue()
     /// Nil for the rest of the term once another member was asked to campaign.
     var lease: Lease? = Lease()
-
-    init(pendingMembershipIndex: LogIndex) {
-        self.pendingMembershipIndex = pendingMembershipIndex
-    }
 }
 
 /// Reads waiting for confirmation. Each heartbeat round carries a number, and a majority that answers it proves that

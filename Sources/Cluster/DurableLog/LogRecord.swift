@@ -6,13 +6,6 @@ public struct StoredEntry: Hashable, Sendable {
     public var term: UInt64
     public var kind: UInt8
     public var data: [UInt8]
-
-    public init(index: UInt64, term: UInt64, kind: UInt8, data: [UInt8]) {
-        self.index = index
-        self.term = term
-        self.kind = kind
-        self.data = data
-    }
 }
 
 /// Term, vote (0: none) and commit index.
@@ -20,12 +13,6 @@ public struct StoredHardState: Hashable, Sendable {
     public var term: UInt64
     public var vote: UInt64
     public var commit: UInt64
-
-    public init(term: UInt64, vote: UInt64, commit: UInt64) {
-        self.term = term
-        self.vote = vote
-        self.commit = commit
-    }
 }
 
 /// One atomic write.
@@ -35,17 +22,7 @@ public struct LogBatch: Hashable, Sendable {
     public var hardState: StoredHardState?
     /// Discard the entries from this index on before appending the new ones.
     public var truncatesFrom: UInt64?
-    public var entries: [StoredEntry]
-
-    public init(
-        resetsBehind: UInt64? = nil, hardState: StoredHardState? = nil, truncatesFrom: UInt64? = nil,
-        entries: [StoredEntry] = []
-    ) {
-        self.resetsBehind = resetsBehind
-        self.hardState = hardState
-        self.truncatesFrom = truncatesFrom
-        self.entries = entries
-    }
+    public var entries: [StoredEntry] = []
 }
 
 extension LogBatch {

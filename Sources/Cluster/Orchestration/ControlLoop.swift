@@ -59,14 +59,9 @@ protocol TrafficLoop: ControlLoop {
 
 /// The result of a loop's run. Its transactions are independent: a refused one does not block the others.
 public struct LoopOutput: Hashable, Sendable {
-    public var transactions: [Transaction]
+    public var transactions: [Transaction] = []
     /// Run again by then even if nothing changes.
     public var wakeAt: Timestamp?
-
-    public init(transactions: [Transaction] = [], wakeAt: Timestamp? = nil) {
-        self.transactions = transactions
-        self.wakeAt = wakeAt
-    }
 }
 
 /// The loops that a leader runs.

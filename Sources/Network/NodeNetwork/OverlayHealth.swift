@@ -6,13 +6,9 @@ public import Primitives
 /// What the round trips to the monitored peers say about this node's overlay.
 public struct OverlayHealth: Hashable, Sendable {
     /// The number of peers that are probed even without traffic.
-    public var probed: Int
+    public var probed = 0
     /// Those of them that have not answered for a while. They may be down.
-    public var silent: [NodeID]
-
-    public init(probed: Int = 0, silent: [NodeID] = []) {
-        (self.probed, self.silent) = (probed, silent)
-    }
+    public var silent: [NodeID] = []
 
     public var isCutOff: Bool { probed > 0 && silent.count == probed }
 }

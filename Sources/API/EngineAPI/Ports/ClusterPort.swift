@@ -217,30 +217,15 @@ public struct RecoveryPlan: Sendable {
 public struct JoinRequest: Hashable, Sendable {
     public var token: String
     /// Managers to contact, as `HOST:PORT`. If empty, the token's addresses are used.
-    public var managers: [String]
-    public var listenAddress: String
-    public var advertiseAddress: String
-    public var dataPathAddress: String
-    public var availability: NodeAvailability
+    public var managers: [String] = []
+    public var listenAddress = ""
+    public var advertiseAddress = ""
+    public var dataPathAddress = ""
+    public var availability: NodeAvailability = .active
     /// Node labels given by the operator.
-    public var labels: [String: String]
+    public var labels: [String: String] = [:]
     /// Readmit a member under its existing identity, with a new certificate and new manager addresses.
-    public var isRenewal: Bool
-
-    public init(
-        token: String, managers: [String] = [], listenAddress: String = "", advertiseAddress: String = "",
-        dataPathAddress: String = "", availability: NodeAvailability = .active, labels: [String: String] = [:],
-        isRenewal: Bool = false
-    ) {
-        self.token = token
-        self.managers = managers
-        self.listenAddress = listenAddress
-        self.advertiseAddress = advertiseAddress
-        self.dataPathAddress = dataPathAddress
-        self.availability = availability
-        self.labels = labels
-        self.isRenewal = isRenewal
-    }
+    public var isRenewal = false
 }
 
 public struct TokenPair: Hashable, Sendable {

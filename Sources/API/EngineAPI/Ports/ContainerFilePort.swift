@@ -94,25 +94,13 @@ public struct ContainerSizes: Hashable, Sendable {
 /// The parameters of `POST /commit`.
 public struct CommitRequest: Sendable {
     /// The image's name, with its tag; empty for none.
-    public var reference: String
-    public var comment: String
-    public var author: String
+    public var reference = ""
+    public var comment = ""
+    public var author = ""
     /// Whether the container is paused during the commit.
-    public var pauses: Bool
+    public var pauses = true
     /// Dockerfile instructions.
-    public var changes: [String]
+    public var changes: [String] = []
     /// Overrides the container's configuration. Omitted fields keep the container's values.
     public var definition: Docker.ContainerConfig?
-
-    public init(
-        reference: String = "", comment: String = "", author: String = "", pauses: Bool = true, changes: [String] = [],
-        definition: Docker.ContainerConfig? = nil
-    ) {
-        self.reference = reference
-        self.comment = comment
-        self.author = author
-        self.pauses = pauses
-        self.changes = changes
-        self.definition = definition
-    }
 }

@@ -219,12 +219,6 @@ public struct AttachRequest: Hashable, Sendable {
     public var input: Bool
     public var output: Bool
     public var error: Bool
-
-    public init(input: Bool, output: Bool, error: Bool) {
-        self.input = input
-        self.output = output
-        self.error = error
-    }
 }
 
 /// A program's streams, as descriptors owned by the receiver. They carry only the program's input and output.
@@ -276,11 +270,6 @@ public struct APIExecRequest: Hashable, Sendable {
 public struct APITerminalSize: Hashable, Sendable {
     public var columns: UInt16
     public var rows: UInt16
-
-    public init(columns: UInt16, rows: UInt16) {
-        self.columns = columns
-        self.rows = rows
-    }
 }
 
 public struct ExecDetails: Sendable {

@@ -99,17 +99,10 @@ public struct ImportRequest: Hashable, Sendable {
     /// Empty for an image without a name.
     public var reference: String
     /// Dockerfile instructions.
-    public var changes: [String]
-    public var message: String
+    public var changes: [String] = []
+    public var message = ""
     /// nil for this machine's platform.
     public var platform: APIImagePlatform?
-
-    public init(reference: String, changes: [String] = [], message: String = "", platform: APIImagePlatform? = nil) {
-        self.reference = reference
-        self.changes = changes
-        self.message = message
-        self.platform = platform
-    }
 }
 
 /// The descriptor of an image's manifest.

@@ -44,11 +44,6 @@ public struct BuildDefinition: Hashable, Sendable {
             String($0.dropFirst(Self.serviceScheme.count))
         }
     }
-
-    init(context: String, place: Place) {
-        self.context = context
-        self.place = place
-    }
 }
 
 extension ServiceReader {

@@ -8,12 +8,6 @@ public struct PolicyRefusal: Hashable, Sendable {
     public var reason: String
     /// The exception that lifts the refusal; nil if there is none.
     public var lift: Allowance?
-
-    public init(subject: String, reason: String, lift: Allowance? = nil) {
-        self.subject = subject
-        self.reason = reason
-        self.lift = lift
-    }
 }
 
 /// Judges the objects of one stack by its policy.

@@ -6,7 +6,6 @@ public import Primitives
 /// One agent's connection to this leader.
 public struct SessionID: Hashable, Comparable, Sendable {
     public var value: UInt64
-    public init(value: UInt64) { self.value = value }
     public static func < (a: Self, b: Self) -> Bool { a.value < b.value }
 }
 

@@ -18,12 +18,6 @@ struct MetricsAdapter: MetricsPort {
     let state: String
     private let begun = Clock.wallTime
 
-    init(daemon: Daemon, node: Machine, state: String) {
-        self.daemon = daemon
-        self.node = node
-        self.state = state
-    }
-
     func cluster() -> ClusterReading? {
         guard let manager = daemon.runtime?.manager else { return nil }
         return ClusterReading(

@@ -17,12 +17,6 @@ struct TaskLogReader: Sendable {
     let options: LogOptions
     private let kept = KeptMatches()
 
-    init(manager: Manager, connections: NodeConnections, options: LogOptions) {
-        self.manager = manager
-        self.connections = connections
-        self.options = options
-    }
-
     /// An event in the loop that follows the logs.
     private enum Event: Sendable {
         case look

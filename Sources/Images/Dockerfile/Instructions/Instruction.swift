@@ -100,6 +100,4 @@ public struct HealthcheckInstruction: Hashable, Sendable {
     public var startPeriod: Duration?
     public var startInterval: Duration?
     public var retries: Int?
-
-    init(test: [String]) { self.test = test }
 }

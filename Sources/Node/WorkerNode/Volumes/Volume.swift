@@ -18,22 +18,10 @@ public struct Volume: Hashable, Sendable {
     /// Nil if the volume predates the recording of creation times.
     public var created: Timestamp?
     /// The host path of its data; empty if its plugin provides one only while it is mounted.
-    public var mountpoint: String
-    public var scope: Scope
+    public var mountpoint = ""
+    public var scope: Scope = .local
     /// The status that its plugin reports.
     public var status: [String: JSONValue]?
-
-    init(
-        name: String, definition: VolumeDefinition, created: Timestamp? = nil, mountpoint: String = "",
-        scope: Scope = .local, status: [String: JSONValue]? = nil
-    ) {
-        self.name = name
-        self.definition = definition
-        self.created = created
-        self.mountpoint = mountpoint
-        self.scope = scope
-        self.status = status
-    }
 }
 
 extension Volume {

@@ -48,9 +48,4 @@ public struct VolumeInheritance: Hashable, Sendable {
     public var slot: VolumeSlot
     /// The container starts only after its predecessor has exited, so the two never write to the volume at once.
     public var startsAfterFormer: Bool
-
-    public init(slot: VolumeSlot, startsAfterFormer: Bool) {
-        self.slot = slot
-        self.startsAfterFormer = startsAfterFormer
-    }
 }

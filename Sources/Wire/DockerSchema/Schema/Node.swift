@@ -79,10 +79,6 @@ extension Docker {
     public struct NamedGenericResource: Codable, Hashable, Sendable {
         public var Kind: String?
         public var Value: String?
-        public init(Kind: String? = nil, Value: String? = nil) {
-            self.Kind = Kind
-            self.Value = Value
-        }
     }
 
     public struct DiscreteGenericResource: Codable, Hashable, Sendable {
@@ -147,10 +143,5 @@ extension Docker {
         /// Base64 of the DER of the issuer's name and public key.
         public var CertIssuerSubject: String?
         public var CertIssuerPublicKey: String?
-        public init(TrustRoot: String, CertIssuerSubject: String? = nil, CertIssuerPublicKey: String? = nil) {
-            self.TrustRoot = TrustRoot
-            self.CertIssuerSubject = CertIssuerSubject
-            self.CertIssuerPublicKey = CertIssuerPublicKey
-        }
     }
 }

@@ -11,11 +11,6 @@ public struct PluginFolders: Hashable, Sendable {
     /// Docker's directories, so that existing plugins are found.
     public static let docker = PluginFolders(
         sockets: "/run/docker/plugins", files: ["/etc/docker/plugins", "/usr/lib/docker/plugins"])
-
-    public init(sockets: String, files: [String]) {
-        self.sockets = sockets
-        self.files = files
-    }
 }
 
 /// Where a plugin listens.
