@@ -199,7 +199,7 @@ struct NameLoop: ThreadLoop {
         switch what {
         case .udp(let task): receive(task, events, now: now)
         case .listener(let task): accept(task, events, now: now)
-        case .connection(let task): serveConnection(event, task, events, now: now)
+        case .connection: serveConnection(event, events)
         case .exchange(let task, let exchange): serveExchange(event, task, exchange, events, now: now)
         }
         settle(events, now: now)
@@ -289,9 +289,7 @@ struct NameLoop: ThreadLoop {
         }
     }
 
-    private mutating func serveConnection(
-        _ event: EventQueue.Event, _ task: TaskID, _ events: borrowing EventQueue, now: Instant
-    ) {
+    private mutating func serveConnection(_ event: EventQueue.Event, _ events: borrowing EventQueue) {
         let token = event.token
         if channels[token]?.stream?.wantsInput == true {
             guard let bytes = read(token) else { return close(token, events) }

@@ -128,7 +128,7 @@ extension Simulation {
     }
 
     /// Notes the losses that `status` has begun to name. For a protected volume, that excuses nothing.
-    private func noteLosses(of service: Service, since before: Service, _ tables: ClusterTables) {
+    private func noteLosses(of service: Service, since before: Service) {
         let spec = service.spec
         for loss in service.dataLosses where !before.dataLosses.contains(loss) {
             trace("status: \(spec.name).\(loss.slot) goes on without \(loss.volume)")
@@ -163,7 +163,7 @@ extension Simulation {
                 }
                 noteEndOfUnusedVolumes(on: node, tables)
             case (.service(let before), .service(let after)):
-                noteLosses(of: after, since: before, tables)
+                noteLosses(of: after, since: before)
                 facts.confirmed.formUnion(after.volumeBindings.filter { $0.choice == nil }.map(\.identity.lineage))
             case (_, .volume(let record)) where record.isProtected:
                 let database = facts.origins[record.binding.identity.lineage].flatMap { facts.databases[$0] }
