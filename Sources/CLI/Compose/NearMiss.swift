@@ -34,7 +34,7 @@ struct NearMissSearch {
         self.budget = budget
         readsProxySettings = root.written("x-http") != nil
         let sections = (KnownKeys.keys(below: "") ?? []) + ["x-http"]
-        for field in Self.children(root) where !sections.contains(field.key) {
+        for field in Field.children(of: root) where !sections.contains(field.key) {
             try self.budget.checkTime(at: field.keyPlace)
             for meant in KnownKeys.meanings(of: field.key, among: sections) {
                 let namesProxy = ReplacedProxy(rawValue: field.element.text ?? "") != nil
@@ -45,12 +45,12 @@ struct NearMissSearch {
             }
         }
         searchServices(outside: root)
-        for service in Self.children(root["services"]) {
+        for service in Field.children(of: root["services"]) {
             let owner = NearMiss.Owner.service("\(stack)_\(service.key)")
             try search(service, shape: "services.*", in: service, owner)
             searchLabels(of: service, owner)
         }
-        for volume in Self.children(root["volumes"]) {
+        for volume in Field.children(of: root["volumes"]) {
             if let name = volumes[volume.key] { try search(volume, shape: "volumes.*", in: volume, .volume(name)) }
         }
     }
@@ -60,7 +60,7 @@ struct NearMissSearch {
         throws(ComposeError)
     {
         guard parent.element.isMap else {
-            for item in Self.children(parent) where item.element.isMap {
+            for item in Field.children(of: parent) where item.element.isMap {
                 try search(item, shape: shape + "[]", in: object, owner)
             }
             return
@@ -68,7 +68,7 @@ struct NearMissSearch {
         guard let known = shape == "services.*" ? KnownKeys.ofService : KnownKeys.keys(below: shape) else { return }
         let isTop = parent.path == object.path
         var itemWords: Set<String>?
-        for field in Self.children(parent) where !field.element.isNull {
+        for field in Field.children(of: parent) where !field.element.isNull {
             if known.contains(field.key) {
                 try search(field, shape: "\(shape).\(field.key)", in: object, owner)
                 continue
@@ -88,9 +88,9 @@ struct NearMissSearch {
 
     /// Finds services that are indented too little or too much, or are in another section.
     private mutating func searchServices(outside root: Field) {
-        let parents = [root] + Self.children(root["services"]) + ["volumes", "networks"].compactMap { root[$0] }
-        for field in parents.flatMap({ Self.children($0) }) where !field.key.hasPrefix("x-") && field.path != "services"
-        {
+        let parents = [root] + Field.children(of: root["services"]) + ["volumes", "networks"].compactMap { root[$0] }
+        for field in parents.flatMap({ Field.children(of: $0) })
+        where !field.key.hasPrefix("x-") && field.path != "services" {
             guard field.written("image") != nil || field.written("build") != nil else { continue }
             add(field, "services", of: .stack, isWhole: false, isMisplaced: true, words: [field.key.lowercased()])
         }
@@ -126,11 +126,6 @@ struct NearMissSearch {
             NearMiss(
                 owner: owner, path: field.path, place: field.keyPlace, meant: meant, isMisplaced: isMisplaced,
                 isWholeSetting: isWhole, words: words ?? Self.words(of: field.element)))
-    }
-
-    private static func children(_ field: Field?) -> [Field] {
-        guard let field, field.element.text == nil else { return [] }
-        return (try? field.element.isMap ? field.members() : field.items()) ?? []
     }
 
     private static func words(of element: Element) -> Set<String> {

@@ -82,7 +82,7 @@ struct MigrateDocker: EngineCommand {
             throw ValidationError("the address of the nodes needs {node} in place of the host name")
         }
         _ = try renamedNodes()
-        _ = try limit()
+        _ = try FlagValue.waitLimit(timeout)
     }
 
     private func renamedNodes() throws -> [String: String] {
@@ -95,12 +95,6 @@ struct MigrateDocker: EngineCommand {
             }
         }
         return names
-    }
-
-    private func limit() throws -> Duration? {
-        guard let timeout else { return .seconds(CommandLimits.waitSeconds) }
-        let nanoseconds = try FlagValue.duration(timeout)
-        return nanoseconds == 0 ? nil : .nanoseconds(nanoseconds)
     }
 
     private func migration(_ engine: EngineClient) throws -> Migration {
@@ -125,7 +119,8 @@ struct MigrateDocker: EngineCommand {
             return try options.engine(environment, usesCurrentContext: false)
         }
         return Migration(
-            docker: docker, here: here, registry: registry, wait: MigrationWait(limit: try limit()),
+            docker: docker, here: here, registry: registry,
+            wait: MigrationWait(limit: try FlagValue.waitLimit(timeout)),
             renamedNodes: try renamedNodes(), helperImage: helperImage, usesExisting: useExisting,
             splitsNetworks: splitNetworks, acceptsLosses: force)
     }

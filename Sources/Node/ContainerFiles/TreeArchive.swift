@@ -248,17 +248,7 @@ struct TreeArchive: ArchiveMaking {
     private static func read(_ count: Int, of file: SharedDescriptor, to piece: inout ByteBuffer) throws(Errno) {
         var missing = count
         while missing > 0 {
-            var failure: Errno?
-            let found = piece.writeWithUnsafeMutableBytes(minimumWritableBytes: missing) { bytes in
-                do throws(Errno) {
-                    return try file.descriptor.read(
-                        into: UnsafeMutableRawBufferPointer(rebasing: bytes.prefix(missing)))
-                } catch {
-                    failure = error
-                    return 0
-                }
-            }
-            if let failure { throw failure }
+            let found = try piece.append(upTo: missing, from: file)
             if found == 0 { return }
             missing -= found
         }
@@ -291,5 +281,22 @@ extension LayerEntry {
         self.init(
             path: path, kind: kind, mode: status.st_mode & 0o7777, owner: status.st_uid, group: status.st_gid,
             modified: timespec(tv_sec: status.st_mtim.tv_sec, tv_nsec: 0))
+    }
+}
+
+extension ByteBuffer {
+    /// Appends what one read of the file gives, and returns its length: 0 at the end of the file.
+    mutating func append(upTo count: Int, from file: SharedDescriptor) throws(Errno) -> Int {
+        var failure: Errno?
+        let found = writeWithUnsafeMutableBytes(minimumWritableBytes: count) { bytes in
+            do throws(Errno) {
+                return try file.descriptor.read(into: UnsafeMutableRawBufferPointer(rebasing: bytes.prefix(count)))
+            } catch {
+                failure = error
+                return 0
+            }
+        }
+        if let failure { throw failure }
+        return found
     }
 }

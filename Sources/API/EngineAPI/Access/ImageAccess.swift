@@ -31,7 +31,8 @@ extension EngineAPI {
         ImageOwnership(tables) { [rights = caller.rights] in rights.mayDeploy($0) }
     }
 
-    private func localImage(_ name: String) async throws -> ImageRecord? {
+    /// nil if there is no such image.
+    func localImage(_ name: String) async throws -> ImageRecord? {
         do {
             return try await images.inspect(name)
         } catch let failure as Failure where [.notFound, .invalidArgument].contains(failure.code) { return nil }

@@ -72,6 +72,15 @@ extension BriefAnswer {
         buffer.writeString("\r\n")
         buffer.writeBytes(body)
     }
+
+    /// The bytes of the response as the last one of its connection.
+    func closing(at now: Timestamp) -> ByteBuffer {
+        var answer = self
+        answer.fields.append(("Connection", "close"))
+        var buffer = ByteBuffer()
+        answer.write(to: &buffer, common: CommonFields.lines(at: now))
+        return buffer
+    }
 }
 
 extension EngineAPI {

@@ -35,15 +35,8 @@ extension EngineAPI {
     /// Maps the containers' image names to the ids that they currently refer to.
     private func namedImages(_ containers: [ContainerDetails]) async throws -> [String: String] {
         var ids: [String: String] = [:]
-        for name in Set(containers.compactMap(\.definition.config.Image)) { ids[name] = try await image(name)?.id }
+        for name in Set(containers.compactMap(\.definition.config.Image)) { ids[name] = try await localImage(name)?.id }
         return ids
-    }
-
-    /// nil if there is no such image.
-    private func image(_ name: String) async throws -> ImageRecord? {
-        do {
-            return try await images.inspect(name)
-        } catch let failure as Failure where [.notFound, .invalidArgument].contains(failure.code) { return nil }
     }
 
     /// nil if the container was removed in the meantime.
@@ -60,7 +53,7 @@ extension EngineAPI {
         var ids: Set<String> = []
         for name in names {
             // An unknown image matches no containers.
-            guard let ancestor = try await image(name) else { continue }
+            guard let ancestor = try await localImage(name) else { continue }
             ids.insert(ancestor.id)
             ids.formUnion(all.filter { $0.isMade(from: ancestor) }.map(\.id))
         }

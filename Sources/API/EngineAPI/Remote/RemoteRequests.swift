@@ -188,15 +188,9 @@ final class RemoteRequests: ChannelDuplexHandler {
     private func end(with answer: BriefAnswer, _ context: ChannelHandlerContext) {
         state = .over
         let channel = context.channel
-        socket?.writeAndFlush(NIOAny(lastAnswer(answer))).whenComplete { _ in channel.close(promise: nil) }
-    }
-
-    private func lastAnswer(_ answer: BriefAnswer) -> ByteBuffer {
-        var answer = answer
-        answer.fields.append(("Connection", "close"))
-        var buffer = ByteBuffer()
-        answer.write(to: &buffer, common: CommonFields.lines(at: api.cluster.now()))
-        return buffer
+        socket?.writeAndFlush(NIOAny(answer.closing(at: api.cluster.now()))).whenComplete { _ in
+            channel.close(promise: nil)
+        }
     }
 
     private func send(_ part: HTTPServerRequestPart, _ call: RemoteCall) {
@@ -225,7 +219,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         let session = StreamSession(terms, client: client, api: api)
         let end = ProgramEnd(.socket, session)
         let pipeline = call.channel.pipeline.syncOperations
-        try pipeline.addHandler(MissingAnswer(lastAnswer(BriefAnswer(failure: call.loss))))
+        try pipeline.addHandler(MissingAnswer(BriefAnswer(failure: call.loss).closing(at: api.cluster.now())))
         if call.target.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
         try reportLosses(of: call, client)
         try pipeline.addHandler(end)

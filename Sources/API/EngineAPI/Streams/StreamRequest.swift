@@ -145,11 +145,7 @@ struct StreamRequest: Sendable {
     /// Sends an ordinary response and closes the connection, because the decoder reads no further request after an
     /// upgrade request.
     private func end(_ client: ClientEnd, with answer: BriefAnswer, _ api: EngineAPI) {
-        var answer = answer
-        answer.fields.append(("Connection", "close"))
-        var buffer = ByteBuffer()
-        answer.write(to: &buffer, common: CommonFields.lines(at: api.cluster.now()))
-        client.write(buffer)
+        client.write(answer.closing(at: api.cluster.now()))
         client.finish()
     }
 

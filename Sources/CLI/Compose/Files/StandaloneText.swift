@@ -30,9 +30,9 @@ private enum StandaloneText {
     static func check(_ root: Field, stored: Set<String>) throws(ComposeError) {
         try checkVariables(root)
         try refuse(root.written("include"), "copy the included services into this text")
-        for service in children(root["services"]) { try check(service: service, stored: stored) }
+        for service in Field.children(of: root["services"]) { try check(service: service, stored: stored) }
         for section in ["secrets", "configs"] {
-            for object in children(root[section]) {
+            for object in Field.children(of: root[section]) {
                 let advice = "create the \(section.dropLast()) first and write external: true, or write content:"
                 try refuse(object.written("file"), advice)
                 if let field = object.written("environment"), !stored.contains(field.element.text ?? "") {
@@ -40,7 +40,7 @@ private enum StandaloneText {
                 }
             }
         }
-        for options in children(root["volumes"]).compactMap({ $0["driver_opts"] })
+        for options in Field.children(of: root["volumes"]).compactMap({ $0["driver_opts"] })
         where options["o"]?.element.text?.split(separator: ",").contains("bind") == true {
             try checkAbsolute(options["device"])
         }
@@ -51,17 +51,17 @@ private enum StandaloneText {
         try refuse(service.written("label_file"), "write the labels under labels")
         try refuse(service["extends"]?.written("file"), "copy the extended service into this text")
         try refuse(service.written("build"), "build and push the image first, and name it under image")
-        for option in children(service["security_opt"]) {
+        for option in Field.children(of: service["security_opt"]) {
             guard let text = option.element.text, text.hasPrefix("seccomp"),
                 !["", "unconfined", "builtin"].contains(text.dropFirst("seccomp:".count))
             else { continue }
             try refuse(option, "deploy this stack with `swarmctl stack deploy`")
         }
-        for mount in children(service["volumes"]) {
+        for mount in Field.children(of: service["volumes"]) {
             if mount["type"]?.element.text == "bind" { try checkAbsolute(mount["source"]) }
             if [".", "~"].contains(mount.element.text?.first) { try checkAbsolute(mount) }
         }
-        let hooks = children(service["post_start"]) + children(service["pre_stop"])
+        let hooks = Field.children(of: service["post_start"]) + Field.children(of: service["pre_stop"])
         for hook in hooks + [service["x-pre-deploy"]].compactMap({ $0 }) {
             for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil && !stored.contains(pair.key)
             {
@@ -76,7 +76,7 @@ private enum StandaloneText {
                 "\(field.path) uses the variable \(name), which the stack does not store: store it, write the value, "
                     + "or write $$ for a dollar sign", at: field.place)
         }
-        for child in children(field) { try checkVariables(child) }
+        for child in Field.children(of: field) { try checkVariables(child) }
     }
 
     private static func checkAbsolute(_ field: Field?) throws(ComposeError) {
@@ -86,11 +86,5 @@ private enum StandaloneText {
 
     private static func refuse(_ field: Field?, _ advice: String) throws(ComposeError) {
         if let field { throw field.error("needs files, but this text has no folder: \(advice)") }
-    }
-
-    /// The members of a map, or the items of a list.
-    private static func children(_ field: Field?) -> [Field] {
-        guard let field, field.element.text == nil else { return [] }
-        return (try? field.element.isMap ? field.members() : field.items()) ?? []
     }
 }

@@ -194,6 +194,12 @@ struct Field {
         }
     }
 
+    /// The members of a map, or the items of a list; empty for anything else.
+    static func children(of field: Field?) -> [Field] {
+        guard let field, field.element.text == nil else { return [] }
+        return (try? field.element.isMap ? field.members() : field.items()) ?? []
+    }
+
     /// The items of a list, or a scalar as the only item.
     func itemsOrSelf() throws(ComposeError) -> [Field] {
         if case .scalar = element.content { return [self] }

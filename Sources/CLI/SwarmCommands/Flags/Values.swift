@@ -15,6 +15,13 @@ package enum FlagValue {
         throw CommandFailure("invalid duration \"\(text)\": use a value such as 10s or 1m30s")
     }
 
+    /// How long a command waits by its `--timeout`; nil for no limit.
+    package static func waitLimit(_ timeout: String?) throws -> Duration? {
+        guard let timeout else { return .seconds(CommandLimits.waitSeconds) }
+        let nanoseconds = try duration(timeout)
+        return nanoseconds == 0 ? nil : .nanoseconds(nanoseconds)
+    }
+
     /// `512`, `64k`, `64M`, `1.5g`, `64MiB`: powers of 1024.
     static func bytes(_ text: String) throws -> Int64 {
         let number = text.prefix { $0.isNumber || $0 == "." }

@@ -37,7 +37,7 @@ struct GitList: EngineCommand {
         let views = try await engine.newer {
             try await engine.get(["sources"], SourceView.query, as: [SourceView].self)
         }
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
+        let now = LocalTime.now
         let columns = [
             ("STACK", "Stack"), ("BRANCH", "Branch"), ("COMMIT", "Commit"), ("AUTHOR", "Author"),
             ("DEPLOYED", "Deployed"), ("STATE", "State"), ("WHY", "Why"),

@@ -2,7 +2,6 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
-import FoundationEssentials
 import Glibc
 import Primitives
 import SwarmClient
@@ -42,7 +41,7 @@ enum Payloads {
     static func list(_ kind: String, filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
         let payloads = try await engine.get(
             [kind], try EngineClient.filters(parsing: filter), as: [Docker.Payload].self)
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
+        let now = LocalTime.now
         let rows = payloads.sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }.map { payload in
             [
                 "ID": payload.ID.shortID(!output.isForTerminal), "Name": payload.Spec.Name ?? "",

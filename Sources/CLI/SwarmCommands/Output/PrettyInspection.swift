@@ -89,7 +89,7 @@ enum PrettyInspection {
     }
 
     private static func ago(_ time: String) -> String {
-        Humanize.ago(time, now: Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9)))
+        Humanize.ago(time, now: LocalTime.now)
     }
 
     private static func print(_ title: String, _ lines: [(String, String)]) {

@@ -158,7 +158,7 @@ struct RegistryList: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let logins = try await engine.newer { try await engine.get(["registries"], as: [Docker.RegistryLogin].self) }
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
+        let now = LocalTime.now
         let rows = logins.map { login in
             [
                 "Registry": login.Registry, "Username": login.Username,

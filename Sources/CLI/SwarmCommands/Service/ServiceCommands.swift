@@ -1,6 +1,5 @@
 import ArgumentParser
 package import DockerSchema
-import FoundationEssentials
 import Glibc
 import Primitives
 package import StackClient
@@ -139,7 +138,7 @@ struct ServiceTasks: EngineCommand {
 
     /// Prints the state of autoscaling, sleep and canaries to standard error, because programs read the table.
     private func tellScaling(of service: Docker.Service, named name: String) {
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
+        let now = LocalTime.now
         if let text = service.AutoscaleStatus?.text(of: name, now: now) { Console.error(text) }
         if let text = service.sleepNote(now: now) { Console.error(text) }
         if service.isTestingCanary { Console.error("\(name): \(service.UpdateStatus?.Message ?? "")") }

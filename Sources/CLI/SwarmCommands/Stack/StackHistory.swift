@@ -1,7 +1,6 @@
 import AccessSchema
 import ArgumentParser
 package import DockerSchema
-import FoundationEssentials
 import Glibc
 import Primitives
 package import StackClient
@@ -104,7 +103,7 @@ package enum RevisionListing {
     static func listing(_ revisions: [AccessJSON.Revision], networks names: [String: String], isForTerminal: Bool)
         -> Listing
     {
-        let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
+        let now = LocalTime.now
         let rows = revisions.enumerated().map { index, revision in
             let before = index + 1 < revisions.count ? revisions[index + 1] : nil
             let failed = revision.Failed?.joined(separator: ", ")

@@ -27,11 +27,7 @@ package struct WaitOptions: ParsableArguments {
 
     func value() throws -> Waiting { Waiting(limit: try limit(), detach: detach, quiet: quiet) }
 
-    func limit() throws -> Duration? {
-        guard let timeout else { return .seconds(CommandLimits.waitSeconds) }
-        let nanoseconds = try FlagValue.duration(timeout)
-        return nanoseconds == 0 ? nil : .nanoseconds(nanoseconds)
-    }
+    func limit() throws -> Duration? { try FlagValue.waitLimit(timeout) }
 }
 
 /// Waits until a service has converged.

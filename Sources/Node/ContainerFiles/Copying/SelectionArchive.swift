@@ -125,17 +125,7 @@ struct SelectionArchive: ArchiveMaking {
     private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(Errno) -> Content? {
         var content = content
         let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))
-        var failure: Errno?
-        let count = piece.writeWithUnsafeMutableBytes(minimumWritableBytes: wanted) { bytes in
-            do throws(Errno) {
-                return try content.file.descriptor.read(
-                    into: UnsafeMutableRawBufferPointer(rebasing: bytes.prefix(wanted)))
-            } catch {
-                failure = error
-                return 0
-            }
-        }
-        if let failure { throw failure }
+        let count = try piece.append(upTo: wanted, from: content.file)
         // The source cannot shrink: it is a layer, or this build's private context.
         guard count > 0 else { throw .inputOutput }
         content.bytesLeft -= Int64(count)
