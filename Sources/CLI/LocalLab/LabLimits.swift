@@ -1,5 +1,3 @@
-import Primitives
-
 enum LabLimits {
     /// Timeout for a started daemon to accept connections.
     static let startSeconds = 30

@@ -1,7 +1,6 @@
 import ClusterModel
 package import Deploying
 import DockerSchema
-import SourceSchema
 package import SwarmClient
 
 /// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query

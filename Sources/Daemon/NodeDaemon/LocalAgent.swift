@@ -1,6 +1,5 @@
 import ClusterModel
 import Logging
-import Primitives
 import WorkerNode
 
 /// The node's agent with its restored containers, which run whether or not the node participates in the cluster.

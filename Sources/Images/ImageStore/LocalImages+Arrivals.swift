@@ -1,5 +1,4 @@
 import LinuxSystem
-import NIOPosix
 import Primitives
 
 /// Pulled images become usable at once, and are synced to disk ("settled") soon afterwards.

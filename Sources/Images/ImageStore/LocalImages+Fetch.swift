@@ -1,5 +1,4 @@
 import LinuxSystem
-import NIOPosix
 import Primitives
 
 /// The steps of a pull.

@@ -1,5 +1,4 @@
 import LinuxSystem
-import NIOPosix
 import Primitives
 import Synchronization
 import Telemetry

@@ -1,5 +1,4 @@
 import LinuxSystem
-import NIOPosix
 import Primitives
 
 /// The content of a name in a registry, without its layers, which are fetched on demand.

@@ -1,5 +1,3 @@
-import ClusterModel
-
 /// The settings that keep HTTP/2 streams from blocking each other.
 ///
 /// HAProxy renews a stream's window when data arrives, not when it is passed on. Once a stream's buffer is full, it stops

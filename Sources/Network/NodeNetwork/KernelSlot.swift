@@ -1,6 +1,5 @@
 import ClusterModel
 import LinuxSystem
-import Primitives
 import Synchronization
 
 /// Holds the ``KernelNetwork``, which exists only while it is needed: a host without containers or a cluster is left

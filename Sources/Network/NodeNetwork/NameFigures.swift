@@ -1,4 +1,3 @@
-import NameService
 import Telemetry
 
 /// The resolver's counters. Its thread writes them, and any thread may read them.

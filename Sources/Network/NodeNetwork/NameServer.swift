@@ -1,7 +1,6 @@
 import ClusterModel
 import LinuxSystem
 import NameService
-import Primitives
 
 /// The resolver for all containers of the node: one thread, and a UDP and a TCP socket in each container's namespace.
 final class NameServer: Sendable {

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// The probe interval for a container that has just started. Dependents wait for it, so probes are frequent at first
 /// and then back off. The pause is at least as long as the last probe took, but never exceeds the regular interval.

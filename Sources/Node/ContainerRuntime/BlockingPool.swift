@@ -1,5 +1,4 @@
 package import LinuxSystem
-import Primitives
 import Synchronization
 
 /// Threads for blocking work (file systems, cgroups), so that Swift's cooperative threads never block.

@@ -1,5 +1,3 @@
-import Primitives
-
 /// The limits of the daemon's side of the runtime.
 enum RuntimeLimits {
     /// Timeout for creating a container. That takes milliseconds unless the disk is stuck.

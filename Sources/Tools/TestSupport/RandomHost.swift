@@ -1,5 +1,4 @@
 public import ClusterModel
-import Primitives
 
 extension RandomObjects {
     public mutating func hostSettings() -> HostSettings {

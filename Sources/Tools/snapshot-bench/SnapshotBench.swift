@@ -1,6 +1,5 @@
 import ArgumentParser
 import ClusterModel
-import ClusterState
 import DurableLog
 import Glibc
 import LinuxSystem

@@ -1,5 +1,4 @@
 import ClusterModel
-import ClusterState
 import DockerSchema
 import HummingbirdCore
 import Orchestration

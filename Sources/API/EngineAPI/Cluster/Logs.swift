@@ -4,7 +4,6 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
-import NIOCore
 import Primitives
 
 extension EngineAPI {

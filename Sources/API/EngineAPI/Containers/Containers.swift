@@ -1,6 +1,5 @@
 import HTTPTypes
 import HummingbirdCore
-import Primitives
 
 /// Container routes, except for files (``ContainerFileRoute``) and streams (``StreamRoute``).
 enum ContainerRoute: SubjectRoute {

@@ -1,7 +1,6 @@
 import DockerSchema
 import Glibc
 import HummingbirdCore
-import NIOCore
 import Primitives
 
 /// Listing and pruning of images, and their history.

@@ -1,7 +1,6 @@
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
-import Primitives
 
 /// Stops all containers of the node in order, for a machine shutdown, and returns warnings when none is running.
 /// Throws ``Failure``.

@@ -1,7 +1,6 @@
 public import ClusterModel
 public import ClusterState
 public import DockerSchema
-import Primitives
 public import Recovering
 
 /// Repositories as a manager reaches them, and the nodes that back up and restore volumes. Every method throws

@@ -7,7 +7,6 @@ import Logging
 import NIOCore
 import NIOHTTP1
 import Primitives
-import Synchronization
 
 /// Proxies requests for task containers on other nodes to their node, so that every container operation also works
 /// remotely.

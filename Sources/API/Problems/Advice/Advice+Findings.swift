@@ -2,7 +2,6 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
-import Primitives
 
 extension Advice {
     /// Services whose living tasks have hit a limit, or turn visitors away.

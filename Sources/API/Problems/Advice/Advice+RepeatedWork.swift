@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Primitives
 
 extension Advice {
     /// Services of stacks that finish again and again. A compose file does not always show which service only sets up.

@@ -3,7 +3,6 @@ package import ClusterState
 import DockerSchema
 import LinuxSystem
 package import Logging
-import Primitives
 
 /// The shell of ``SuspensionWatch``. It outlasts the node's managers, and has no timer until one is suspended.
 package struct SuspensionNotifier: Sendable {

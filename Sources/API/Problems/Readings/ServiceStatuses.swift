@@ -2,7 +2,6 @@ package import ClusterModel
 package import ClusterState
 package import DockerSchema
 import Orchestration
-import Primitives
 
 /// Counts the tasks of services from their tallies. Only the tasks of jobs and of nodes that are down are read.
 package struct ServiceStatuses {

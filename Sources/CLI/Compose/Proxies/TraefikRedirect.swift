@@ -1,5 +1,3 @@
-import Primitives
-
 /// Traefik's `redirectregex`, for patterns that spell out their paths.
 ///
 /// The front door runs no pattern of a user, because a slow one would hold up all hosts. So the pattern is applied

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 extension StackReader {
     /// Replaces the keys by which routes name this stack's services in `forward_auth` with their full names.

@@ -1,9 +1,7 @@
 import ClusterModel
-import DockerSchema
 import FoundationEssentials
 import Glibc
 package import Primitives
-import SwarmClient
 
 /// The values of a backup as lists show them.
 package enum BackupText {

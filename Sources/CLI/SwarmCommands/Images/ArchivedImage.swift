@@ -3,7 +3,6 @@
 import Archives
 import DockerSchema
 import ImageContents
-import NIOCore
 import Primitives
 import SwarmClient
 

@@ -1,7 +1,6 @@
 import ArgumentParser
 import DockerSchema
 import LinuxSystem
-import Primitives
 import StackClient
 import SwarmClient
 

@@ -1,5 +1,4 @@
 public import ClusterModel
-import Primitives
 
 extension ServiceProcedure.Hook {
     /// Returns the job to run before `spec` is applied. It has the tasks' configuration, but no ports or aliases, and

@@ -1,5 +1,4 @@
 public import ClusterModel
-public import Primitives
 
 /// A service as the files describe it.
 public struct WantedService: Sendable {

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// Why a task waits for the folder of a bind.
 struct FolderWait: Equatable {

@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Primitives
 
 /// Places the tasks whose volumes come back from backups; see ``AwaitedData``.
 extension SchedulingRound {

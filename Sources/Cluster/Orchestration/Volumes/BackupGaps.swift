@@ -1,6 +1,5 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
 
 extension ClusterTables {
     /// The problem of a volume whose backups lack its task's data, because that goes to a `VOLUME` of the image instead.

@@ -1,6 +1,5 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
 
 extension Node {
     /// The value of `TransferOrder.marks`, if this node is the transfer's target. It need not be up.

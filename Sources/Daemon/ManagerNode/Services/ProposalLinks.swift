@@ -1,6 +1,5 @@
 import ClusterModel
 import Consensus
-import Primitives
 import Synchronization
 
 /// Tracks the links on which other managers propose. Only each manager's newest link is valid, and only in the term in

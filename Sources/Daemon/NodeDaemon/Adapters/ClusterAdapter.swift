@@ -12,7 +12,6 @@ import NIOCore
 import Orchestration
 import Primitives
 import Problems
-import Synchronization
 import WorkerNode
 
 /// The API's view of the cluster.

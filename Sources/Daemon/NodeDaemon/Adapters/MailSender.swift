@@ -1,6 +1,5 @@
 import Glibc
 import LinuxSystem
-import Primitives
 import Problems
 
 /// Sends a mail with curl. The server and the account are in a file in memory, so that no list of processes shows them.

@@ -2,7 +2,6 @@ import ClusterModel
 import ContainerFiles
 import EngineAPI
 import LinuxSystem
-import Primitives
 import WorkerNode
 
 /// The API's view of the node's volumes.

@@ -7,7 +7,6 @@ import ImageBuild
 import ImageStore
 import LinuxSystem
 import Logging
-import NIOCore
 import Primitives
 import Synchronization
 import WorkerNode

@@ -1,10 +1,7 @@
-import ClusterMessages
 import ClusterModel
 import ClusterWire
 import GRPCCore
-import ManagerNode
 import Primitives
-import WorkerNode
 
 /// Sends attachment requests to the managers in turn, starting with this node's own.
 struct AttachmentCalls: AttachingManagers {

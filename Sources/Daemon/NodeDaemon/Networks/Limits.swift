@@ -1,5 +1,3 @@
-import Primitives
-
 /// Limits of local networks.
 enum LocalNetworkLimits {
     static let networks = 1_024

@@ -1,5 +1,3 @@
-import Primitives
-
 /// How an image came into the store, which tells whether it can be had again.
 public enum ImageSource: String, Codable, Hashable, Sendable {
     /// A person built, loaded, imported, committed or tagged it.

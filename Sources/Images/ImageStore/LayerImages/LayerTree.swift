@@ -1,5 +1,4 @@
 import Glibc
-import Primitives
 
 /// The directory tree of a layer while its archive is read, with the inode numbers of all other entries. A value type
 /// without I/O.

@@ -1,7 +1,6 @@
 import CLinux
 import Glibc
 import LinuxSystem
-import Primitives
 
 extension NetworkProgram {
     /// The carrier's root directory, which holds the only file that it opens: `tun`. The carrier remains user 0, because

@@ -1,5 +1,3 @@
-import Primitives
-
 /// Limits of the network process and of its protocol with `swarmd`.
 enum ProcessLimits {
     static let version: UInt16 = 1

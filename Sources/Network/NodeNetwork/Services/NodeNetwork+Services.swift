@@ -1,6 +1,5 @@
 import ClusterModel
 import NameService
-import Primitives
 
 /// The virtual IP tables of all networks.
 struct VirtualIPs {

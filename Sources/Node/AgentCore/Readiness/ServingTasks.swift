@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// An index of the fully serving tasks in this node's networks, so that a lookup does not depend on their number.
 struct ServingTasks: Sendable {

@@ -1,7 +1,6 @@
 import ClusterWire
 import Glibc
 import LinuxSystem
-import Primitives
 
 /// swarmd's handle on ``GrantorProgram``.
 struct GrantorProcess {

@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterWire
-import Primitives
 
 extension NodeConnections {
     /// Takes calls through other nodes while this one is behind NAT, until cancelled. Its stored leases tell it so

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// Checks that backed-up data comes back, by its own record of which backups were production's.
 struct BackupChecker {

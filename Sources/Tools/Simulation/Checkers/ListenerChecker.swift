@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Primitives
 
 /// Checks that a version that never listens does not take a published port over from one that did.
 struct ListenerChecker {

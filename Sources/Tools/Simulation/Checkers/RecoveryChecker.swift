@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// Checks that a recovery from a kit brings each task back on its own data, whichever leaders carry it out.
 /// ``BackupChecker`` sees a task that starts empty. No two volumes may have the same name.

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// Recognizes the one limit of a restore: the managers cannot know where a database has gone since their backup, unless
 /// a node tells them. It goes by the disks and the operators' commands, and not by the product's records.

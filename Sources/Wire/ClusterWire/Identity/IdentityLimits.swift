@@ -1,5 +1,3 @@
-internal import Primitives
-
 public enum IdentityLimits {
     static let rootValidity = Duration.seconds(20 * 365 * 86_400)
     /// An operator's root must be valid at least this much longer, because no node can reconnect after the root

@@ -1,6 +1,5 @@
 import Glibc
 internal import NIOCore
-internal import Primitives
 
 /// Ends a TCP connection whose peer's host is down.
 ///

@@ -1,5 +1,4 @@
 import ClusterModel
-import Primitives
 
 /// The defaults that a client left out of a spec, and the mounts' options that it stated without need. Terraform's
 /// provider reads services with `insertDefaults=false`, and plans a change for each difference from what it sent.

@@ -1,5 +1,4 @@
 public import ClusterModel
-import Primitives
 
 /// How a client wrote the settings that the model stores in one form only. Tools such as Ansible compare a service's
 /// spec with the one that they sent, and report every difference as a change.

@@ -1,5 +1,4 @@
 import DockerSchema
-import Primitives
 import SwarmClient
 
 /// A container's `--publish` and `--expose`.

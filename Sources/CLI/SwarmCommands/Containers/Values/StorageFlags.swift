@@ -1,4 +1,3 @@
-import DockerSchema
 import SwarmClient
 
 /// `--volume [SOURCE:]TARGET[:OPTIONS]`.

@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Primitives
 
 /// A volume, copy or aside volume with an identity, as a node reports it.
 struct ReportedVolume {
