@@ -152,8 +152,6 @@ public final class BuildSource: Sendable {
 
     /// The main context's directory in an upload that holds several contexts.
     public static let mainName = "context"
-    /// The parent directory of the named contexts, with one subdirectory each.
-    public static let othersName = "contexts"
 }
 
 /// A semaphore that limits concurrent commands. Waiting ends when the task is cancelled.
