@@ -63,8 +63,9 @@ class ApplicationInTheDashboard(LabCase):
     def test_newer_images(self) -> None:
         registry = Distribution(type(self))
         registry.publish("web:1.0", "one")
-        web = {"image": f"{registry.host}/web:1.0", "ports": [f"{self.port}:80"]}
-        self.swarmctl("stack", "deploy", "-c", self.write("compose.yml", {"services": {"web": web}}), self.name)
+        web = {"image": f"{registry.host}/web:1.0", "ports": [f"{self.port}:80"], "volumes": ["data:/data"]}
+        path = self.write("compose.yml", {"services": {"web": web}, "volumes": {"data": {}}})
+        self.swarmctl("stack", "deploy", "-c", path, self.name)
         registry.publish("web:1.0", "two")
         registry.publish("web:1.1")
         self.browse("updates", "/updates")
