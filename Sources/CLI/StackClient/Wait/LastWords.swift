@@ -88,7 +88,7 @@ extension EngineClient {
         // A measured cause replaces the usual remedy for a crash or a failed check.
         let isExplained = task.Status.cause == .outOfMemory || task.Status.knownCause == .missingCheck
         if !isExplained, !task.findings(among: .limits).isEmpty { return log + task.findings(among: .limits) }
-        if !blamesSettings, task.Status.cause == .nonZeroExit { return log }
+        if !blamesSettings, task.Status.cause == .nonZeroExit || task.Status.cause == .portClosed { return log }
         return log + (task.remedy.map { [$0] } ?? [])
     }
 

@@ -11,9 +11,13 @@ extension ClusterTables {
     public func failingNeighbours(of data: [LostData], among services: [Service], at now: Timestamp) -> [String] {
         let users = Set(data.flatMap(\.services))
         let failing = services.filter { service in
-            // The others are only starting.
-            isFailing(service, at: now)
-                && tasks(of: service.id).contains { !$0.status.error.isEmpty || $0.status.state == .complete }
+            let statuses = tasks(of: service.id).map(\.status)
+            // A service without errors is only starting, and one that has outlasted its watch has recovered.
+            guard statuses.contains(where: { !$0.error.isEmpty || $0.state == .complete }) else { return false }
+            let isYoung = statuses.contains {
+                $0.state == .running && now - $0.stateSince < service.spec.update.monitor
+            }
+            return glance(at: service) != nil || isYoung && isFailing(service, at: now)
         }.map(\.spec)
         let servers = failing.filter {
             users.contains($0.name) && (!$0.isSetUp || $0.task.container.runsDatabaseServer)

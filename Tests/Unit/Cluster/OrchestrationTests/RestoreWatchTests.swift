@@ -121,6 +121,16 @@ import Testing
             world.tables.failingNeighbours(of: [data], among: world.tables.services.sorted, at: world.now) == excused)
     }
 
+    @Test(arguments: [(4, ["app"]), (6, [])] as [(Int, [String])])
+    func aServiceThatCrashedAtItsStartIsNoFailingNeighbour(uptime: Int, excused: [String]) throws {
+        var world = try World(nodes: 1)
+        let (app, node) = (try world.service("app"), world.tables.nodes.sorted.first?.id)
+        let first = try world.task(of: app, on: node, .starting) { $0.desiredState = .shutdown }
+        try world.observe(first, .failed, error: "exit 1")
+        try world.task(of: app, on: node, .running)
+        #expect(world.tables.failingNeighbours(of: [], among: [app], at: world.now + .seconds(uptime)) == excused)
+    }
+
     @Test func anImageCountsAsChangedOnlyAfterTheBackup() throws {
         var (world, data) = (try World(), LostData())
         let (first, id) = (try world.service("db"), RevisionID(value: 1))
