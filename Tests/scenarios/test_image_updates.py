@@ -91,6 +91,14 @@ class UpdateCase(LabCase):
         events = {it["Number"]: it for request in self.hook.accepted() for it in request.json["Events"]}
         return [event for event in events.values() if event.get("Stack") == self.name]
 
+    def problems(self) -> str:
+        """Those of this test's stack, as text."""
+        problems = json.loads(self.swarmctl("status", "--json", must_succeed=False).stdout)["Problems"]
+        return json.dumps([problem for problem in problems if self.name in json.dumps(problem)])
+
+    def await_problem(self, *texts: str) -> None:
+        wait_for(f"{texts}", lambda: all(text in self.problems() for text in texts), self.problems, seconds=200)
+
     def await_notice(self) -> dict[str, Any]:
         """The update's own message. An outage is a problem, with further messages."""
         (notice,) = wait_for("the message", lambda: [it for it in self.messages() if it["State"] == "notice"], seconds=400)
@@ -311,15 +319,7 @@ class UpdatesWithData(UpdateCase):
 
 @slow
 class Probations(UpdateCase):
-    budget_seconds, at_once = 420, 6
-
-    def problems(self) -> str:
-        """Those of this test's stack, as text."""
-        problems = json.loads(self.swarmctl("status", "--json", must_succeed=False).stdout)["Problems"]
-        return json.dumps([problem for problem in problems if self.name in json.dumps(problem)])
-
-    def await_problem(self, *texts: str) -> None:
-        wait_for(f"{texts}", lambda: all(text in self.problems() for text in texts), self.problems, seconds=200)
+    budget_seconds, at_once = 420, 4
 
     def test_sound_image_is_announced_at_the_end(self) -> None:
         self.publish("one")
@@ -328,25 +328,6 @@ class Probations(UpdateCase):
         self.update()
         self.assertEqual(self.messages(), [])
         self.assertNotIn("verdict", self.await_messages("image-updated", seconds=400)["Summary"])
-
-    def test_closed_port_goes_back_after_two_minutes(self) -> None:
-        self.publish("one")
-        self.release()
-        self.publish(script=DEAF)
-        result = self.update(must_succeed=False, seconds=200)
-        self.assertEqual(result.status, 2)
-        self.assertIn("a bad setting", result.stderr)
-        self.becomes(self.page, "one")
-
-    def test_closed_port_with_data_is_a_problem_and_keeps_its_time(self) -> None:
-        self.publish("one", store(1))
-        self.release(top={"volumes": {"data": {}}}, volumes=["data:/data"])
-        newer = self.publish(script=store(2, then=DEAF))
-        self.spawn(self.command("swarmctl", "stack", "update", self.name, "web"))
-        self.await_problem("does not listen at port 80", "service rollback")
-        self.await_messages("update-failed")
-        self.assertEqual(self.outdated()["RunningDigest"], newer)
-        self.swarmctl("stack", "cancel", self.name)
 
     def test_closed_port_that_is_not_published_is_a_problem_and_stays(self) -> None:
         self.publish("one")
@@ -384,6 +365,32 @@ class Probations(UpdateCase):
         self.fails_with(way_back, self.swarmctl, "stack", "update", self.name, "web", "jobs")
         self.assertIn(way_back, self.await_notice()["Details"][-1])
         self.swarmctl(*way_back.split()[1:])
+
+
+@slow
+class ClosedPorts(UpdateCase):
+    """One at a time, because the leader deploys no two images at once."""
+
+    budget_seconds = 360
+
+    def test_closed_port_goes_back_after_two_minutes(self) -> None:
+        self.publish("one")
+        self.release()
+        self.publish(script=DEAF)
+        result = self.update(must_succeed=False, seconds=200)
+        self.assertEqual(result.status, 2)
+        self.assertIn("a bad setting", result.stderr)
+        self.becomes(self.page, "one")
+
+    def test_closed_port_with_data_is_a_problem_and_keeps_its_time(self) -> None:
+        self.publish("one", store(1))
+        self.release(top={"volumes": {"data": {}}}, volumes=["data:/data"])
+        newer = self.publish(script=store(2, then=DEAF))
+        self.spawn(self.command("swarmctl", "stack", "update", self.name, "web"))
+        self.await_problem("does not listen at port 80", "service rollback")
+        self.await_messages("update-failed")
+        self.assertEqual(self.outdated()["RunningDigest"], newer)
+        self.swarmctl("stack", "cancel", self.name)
 
 
 @slow

@@ -16,7 +16,7 @@ extension ImageCheck {
             (row.NewerDigest, row.NewerImages) = (image.newerDigest, image.newerImages)
             (row.AutoUpdate, row.TooManyTags) = (image.service.spec.updateSchedule?.text, image.hasTooManyTags)
             (row.NewMajorImage, row.UncomparedBecause) = (image.newMajorImage, image.uncomparedBecause)
-            row.NewMajorWarning = image.majorWarning
+            (row.NewMajorWarning, row.NewMinorWarning) = (image.majorWarning, image.minorWarning)
             if image.newerDigest != nil || image.questions.isEmpty || image.hold == .unfinished {
                 (row.Skipped, row.SkippedBecause) = (image.hold.map { "\($0)" }, image.hold?.reason)
             }

@@ -13,10 +13,13 @@ extension RunDraft {
     mutating func beginProbation(after deployment: StoredDeployment) -> ImageUpdater.Step? {
         var watched = run
         watched.probation?.since = now
-        watched.probation?.changes = deployment.changes.filter {
-            run.updating.contains($0.name) && tables.service(named: $0.name)?.spec.mode.isJob == false
+        let specs = run.updating.compactMap { tables.service(named: $0)?.spec }.filter {
+            !$0.mode.isJob || $0.schedule != nil
         }
-        guard watched.probation?.changes.isEmpty == false, !isMutant("PROBATION_SKIPPED"),
+        let changes = deployment.changes.filter { change in specs.contains { $0.name == change.name } }
+        watched.probation?.changes = changes
+        guard run.probation != nil, !changes.isEmpty, specs.contains(where: { !$0.mode.isJob }),
+            !isMutant("PROBATION_SKIPPED"),
             write.cluster.imageUpdates.watched.count < ImageUpdateLimits.watchedImages
         else { return nil }
         (watched.services, watched.deployment) = (run.updating, nil)
@@ -28,15 +31,16 @@ extension RunDraft {
     /// Nil while nothing is new.
     mutating func watch(_ random: inout SeededRandom) -> ImageUpdater.Step? {
         guard var probation = run.probation, let since = probation.since else { return goOn() }
-        let services = probation.changes.compactMap { change in
+        var services = probation.changes.compactMap { change in
             tables.service(named: change.name).flatMap { change.holds(for: $0.spec) ? $0 : nil }
         }
         guard services.count == probation.changes.count, write.cluster.openRestore?.stack != run.stack else {
             let reason = "something else has changed it, so its watch has ended without a verdict"
             return conclude(.updated, "\(success); \(reason)", [])
         }
+        services.removeAll(where: \.spec.mode.isJob)
         for service in services where probation.steady.contains(service.spec.name) {
-            let crashes = tables.ownCrashes(of: service, dependencies: service.spec.dependencyNames)
+            let crashes = tables.ownCrashes(of: service)
             for task in crashes where task.dueAt <= since + ProbationLimits.period { probation.count(task.name) }
         }
         let isNew = probation != run.probation
@@ -47,13 +51,19 @@ extension RunDraft {
                 $0.isFinished || $0.phase == .preparing || $0.isOfImageUpdate && $0.phase == .watching
             }
             if isFree { return takeBack(probation.changes, because: failure, &random) }
-        } else if max(now - since, since - now) >= ProbationLimits.period {
+        } else if services.allSatisfy({ max(now - since, since - now) >= duration(for: $0) }) {
             let doubts = services.compactMap(doubt(about:))
             if doubts.isEmpty { return conclude(.updated, success, []) }
             let summary = "\(success), but \(doubts.joined(separator: "; ")); the new image stays"
             return conclude(.failed, summary, ["See more: swarmctl status"] + services.compactMap(tables.wayBack))
         }
         return isNew ? stored() : nil
+    }
+
+    /// A service that has closed a published port is watched until its start period has ended.
+    private func duration(for service: Service) -> Duration {
+        let isCutOff = tables.deafTasks(of: service, now: now).contains { $0.task.isCutOff(at: $0.ports) }
+        return ProbationLimits.period + (isCutOff ? service.spec.dataStartPeriod : .zero)
     }
 
     private func failure(of service: Service, _ probation: ImageProbation) -> String? {

@@ -48,7 +48,8 @@ struct RunDraft {
         (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
         if StoredFeature.refusal(of: [.imageProbation], in: tables) == nil {
             run.probation = ImageProbation()
-            run.probation?.steady = group.filter { tables.isSteady($0.service, now: now) }.map(\.name)
+            // An earlier image of this run may have interrupted them since.
+            run.probation?.steady = group.filter { tables.isSteady($0.service, at: run.since) }.map(\.name)
         }
         var deployment = record(id)
         (deployment.rollsBack, deployment.timeout) = (true, timeout(for: plan.specs))
@@ -155,6 +156,10 @@ struct RunDraft {
             if verdict != .open { (group[index].record.judged, group[index].record.verdict) = (digest, verdict) }
         }
         write.cluster.imageUpdates.keep(group, in: tables)
+        // A job that has run on the image is not taken back, because it would run again.
+        if deployment.endsProbation {
+            group.removeAll { image in !deployment.changes.contains { $0.name == image.name } }
+        }
         let hasNewImage = group.contains { $0.record.image.digestPart == digest }
         var history = RevisionHistory(of: .stack(run.stack), in: tables)
         if deployment.endsProbation, tables.deployments(ofStack: run.stack).allSatisfy(\.isFinished) {

@@ -51,6 +51,8 @@ struct VersionTag {
         return numbers.prefix(count) != other.numbers.prefix(count)
     }
 
+    func hasOtherMinor(than other: VersionTag) -> Bool { numbers.prefix(2) != other.numbers.prefix(2) }
+
     /// - Parameter built: the build times of the tags that were measured; nil where the registry gave none.
     func compare(with tags: [String], built: [String: Timestamp?]) -> Comparison {
         let related = tags.compactMap(VersionTag.init).filter { $0.hasScheme(of: self) && $0.text != text }

@@ -107,6 +107,15 @@ public struct WatchedImage: Sendable {
         return isUnreadable ? "its tag is not a version number" : doubt
     }
 
+    /// For a database that is offered another minor version. MySQL, MariaDB and MongoDB count those as releases.
+    var minorWarning: String? {
+        guard service.spec.task.container.runsDatabaseServer, let own = VersionTag(Self.split(tag).tag),
+            let next = record.newerTags.first.flatMap(VersionTag.init), !own.hasOtherMajor(than: next),
+            own.hasOtherMinor(than: next)
+        else { return nil }
+        return "Some databases convert their files for good at a new minor version, so make a backup first."
+    }
+
     /// Why a scheduled update skips the service; nil if it takes a newer digest.
     var hold: ImageHold? {
         let isUnreadable = service.spec.labels[ImageUpdates.label] != nil && service.spec.updateSchedule == nil
@@ -186,11 +195,6 @@ extension String {
 
 extension ServiceSpec {
     var updateSchedule: CronExpression? { labels[ImageUpdates.label].flatMap { try? CronExpression($0) } }
-
-    /// The full names of the services in its `depends_on`.
-    var dependencyNames: [String] {
-        (labels[ServiceSpec.dependenciesLabel] ?? "").split(separator: ",").map { "\(stack ?? "")_\($0)" }
-    }
 
     /// Says why the service's label for automatic updates has no effect.
     public func warningsOfAutoUpdate(in tables: ClusterTables) -> [String] {

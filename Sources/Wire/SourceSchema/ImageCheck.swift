@@ -18,6 +18,8 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         /// The one of ``NewerImages`` that has another major version, and two sentences on its risk for data.
         public var NewMajorImage: String?
         public var NewMajorWarning: String?
+        /// A sentence for a database that is offered another minor version.
+        public var NewMinorWarning: String?
         /// Why ``NewerImages`` may be incomplete, as a clause.
         public var UncomparedBecause: String?
         public var TooManyTags = false

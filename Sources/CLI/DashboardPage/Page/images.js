@@ -27,6 +27,7 @@ function takeImage(stack, row, rows, backups, done) {
 
 const newerTags = row => [
   ...row.NewerImages.map(image => image === row.NewMajorImage ? row.NewMajorWarning : `image: ${image}`),
+  ...row.NewMinorWarning ? [row.NewMinorWarning] : [],
   ...row.UncomparedBecause ? [`Cannot compare tags: ${row.UncomparedBecause}.`] : [],
 ].join(" · ");
 

@@ -75,6 +75,6 @@ extension ImageCheck.Service {
             let update = Docker.Remedy("", "swarmctl", "service", "update", "--image", image, Name).Command
             lines.append("To move \(Name) on" + (Stack == nil ? ": \(update)" : ", deploy it with: image: \(image)"))
         }
-        return lines + (NewMajorWarning.map { ["\(Name): \($0)"] } ?? [])
+        return lines + [NewMinorWarning, NewMajorWarning].compactMap { $0.map { "\(Name): \($0)" } }
     }
 }

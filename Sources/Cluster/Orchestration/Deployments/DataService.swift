@@ -8,10 +8,13 @@ struct DataService {
     private let tasks: [ClusterTask]
     private let now: Timestamp
 
+    /// - Parameter hasRemoteData: whether it may have converted the data of another service.
     /// - Returns: nil if its tasks write nothing that outlasts them.
-    init?(_ service: Service, in tables: ClusterTables, now: Timestamp) {
+    init?(_ service: Service, in tables: ClusterTables, now: Timestamp, hasRemoteData: Bool = false) {
         let task = service.spec.task
-        guard task.writesNamedData || task.container.hasUnnamedDatabase || tables.handsOnVolumes(service) else {
+        guard
+            hasRemoteData || task.writesNamedData || task.container.hasUnnamedDatabase || tables.handsOnVolumes(service)
+        else {
             return nil
         }
         (self.service, self.now) = (service, now)

@@ -83,6 +83,12 @@ struct GuardedUndo {
         }
     }
 
+    /// An image on probation has had the time to migrate a database that it does not mount.
+    private func data(of service: Service) -> DataService? {
+        let hasRemoteData = stored.endsProbation && !service.spec.mode.isJob && tables.mayConvertData(service)
+        return DataService(service, in: tables, now: now, hasRemoteData: hasRemoteData)
+    }
+
     private func target(_ name: String) -> ServiceSpec? { targets.first { $0.name == name } }
 
     /// The removed service whose data a new one has taken over.
@@ -107,7 +113,7 @@ struct GuardedUndo {
     }
 
     private mutating func decide(_ change: StoredDeployment.ServiceChange, _ present: Service?) {
-        if let service = present, let data = DataService(service, in: tables, now: now) {
+        if let service = present, let data = data(of: service) {
             // No former version waits for the place of a first one, and some programs listen during their set-up.
             if hasNewImage(service), data.isStarting(after: stored.since, takesWholePeriod: stored.returnTo == 0),
                 !isMutant("START_CUT_SHORT")
@@ -148,7 +154,7 @@ struct GuardedUndo {
 
     /// The end of a running step is the time of the former version's first failure.
     private mutating func judge(_ change: StoredDeployment.ServiceChange, _ present: Service?) throws(Failure) {
-        guard let service = present, let data = DataService(service, in: tables, now: now),
+        guard let service = present, let data = data(of: service),
             let index = record.steps.firstIndex(where: { $0.kind == .rollback && $0.subject == change.name })
         else { return set(.settled, change.name) }
         let created = record.meta.createdAt

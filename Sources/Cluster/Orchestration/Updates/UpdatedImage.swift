@@ -13,6 +13,13 @@ public enum ProbationLimits {
     public static let crashes = 2
     /// A predecessor that has crashed within this time says that crashes are not the new image's fault.
     static let steadyTime = Duration.seconds(3600)
+    /// How long a server may take to listen again after its task was replaced.
+    static let restartTime = Duration.seconds(60)
+}
+
+extension ServiceSpec {
+    /// The full names of the services in its `depends_on`.
+    public var dependencyNames: [String] { dependencyKeys.map { "\(stack ?? "")_\($0)" } }
 }
 
 extension Service {
@@ -43,28 +50,46 @@ extension ClusterTables {
     /// The newest error of each replica, as viewers get them.
     public func problems(of service: Service) -> [String] { facts(of: service, for: .blank).problems(besides: []) }
 
-    /// Whether the service is up, and has not crashed for an hour, or since its deployment.
-    public func isSteady(_ service: Service, now: Timestamp) -> Bool {
+    /// Whether the service had not crashed for an hour before that time, or since its deployment.
+    public func isSteady(_ service: Service, at time: Timestamp) -> Bool {
         let deployed = deployments(ofStack: service.spec.stack ?? "").last { deployment in
             deployment.isFinished && deployment.changes.contains { $0.name == service.spec.name }
         }
-        let start = max(deployed?.since ?? .zero, now - ProbationLimits.steadyTime)
-        return Convergence(facts(of: service, for: .blank)).verdict == .converged
-            && !tasks(of: service.id).contains { service.hasCrashed($0) && $0.status.timestamp > start }
+        let start = max(deployed?.since ?? .zero, time - ProbationLimits.steadyTime)
+        return !tasks(of: service.id).contains {
+            service.hasCrashed($0) && $0.status.timestamp > start && $0.status.timestamp <= time
+        }
     }
 
-    /// The crashed tasks of the present version, oldest first, except for those that may have lacked a dependency.
+    /// The crashed tasks of the present version, oldest first, except for those that may have lacked another service.
     ///
-    /// - Parameter dependencies: the services in its `depends_on`. The stack's database servers count without that.
-    public func ownCrashes(of service: Service, dependencies: [String]) -> [ClusterTask] {
-        let needed = services(ofStack: service.spec.stack ?? "").filter { other in
-            let (spec, isNamed) = (other.spec, dependencies.contains(other.spec.name))
-            return other.id != service.id && !spec.mode.isJob && (isNamed || spec.task.container.runsDatabaseServer)
+    /// Many files have no `depends_on`. So a database nearby counts without it, and so does any server that was
+    /// replaced at that time. One that only crashes does not, because two broken images would excuse each other.
+    public func ownCrashes(of service: Service) -> [ClusterTask] {
+        let crashes = tasks(of: service.id).filter(service.hasCrashed).sorted { $0.creationOrder < $1.creationOrder }
+        if crashes.isEmpty || isMutant("OUTAGE_BLAMED_ON_IMAGE") { return crashes }
+        let others = neighbours(of: service).filter { $0.id != service.id && !$0.spec.mode.isJob }
+        return crashes.filter { crash in
+            others.allSatisfy { other in
+                let wasReplaced = tasks(of: other.id).contains { task in
+                    task.status.state.isTerminal && !other.hasCrashed(task)
+                        && task.status.timestamp > crash.dueAt - ProbationLimits.restartTime
+                }
+                let isNeeded =
+                    service.spec.dependencyNames.contains(other.spec.name)
+                    || other.spec.task.container.runsDatabaseServer
+                    || wasReplaced && other.provenPorts?.ports.isEmpty == false
+                return !isNeeded || hasServed(other, since: crash.dueAt)
+            }
         }
-        return tasks(of: service.id).filter { task in
-            service.hasCrashed(task)
-                && (needed.allSatisfy { hasServed($0, since: task.dueAt) } || isMutant("OUTAGE_BLAMED_ON_IMAGE"))
-        }.sorted { $0.creationOrder < $1.creationOrder }
+    }
+
+    /// The services of its stack and of its networks, with itself.
+    private func neighbours(of service: Service) -> [Service] {
+        let networks = Set(service.spec.task.networks.map(\.network))
+        return services.sorted.filter {
+            $0.spec.stack == service.spec.stack || $0.spec.task.networks.contains { networks.contains($0.network) }
+        }
     }
 
     /// The leader writes a task when it begins to serve or to listen, and hardly ever after that.
@@ -85,7 +110,9 @@ extension ClusterTables {
     {
         guard service.imageUpdatedAt != nil else { return [] }
         return tasks(of: service.id, desiring: .running).sorted { $0.id < $1.id }.compactMap { task in
-            guard task.serviceVersion == service.taskVersion, isReachable(task), now - task.status.stateSince >= time,
+            // A task that has served may have closed the port only with its last report.
+            let since = max(task.status.stateSince, task.status.lacksPort ? .zero : task.meta.updatedAt)
+            guard task.serviceVersion == service.taskVersion, isReachable(task), now - since >= time,
                 case let ports = task.lostPorts(of: service.spec), !ports.isEmpty
             else { return nil }
             return (task, ports)
@@ -104,12 +131,7 @@ extension ClusterTables {
 
     /// Whether a service of its stack or its networks writes data: an application migrates a database that it does not mount.
     public func mayConvertData(_ service: Service) -> Bool {
-        let networks = Set(service.spec.task.networks.map(\.network))
-        return services.sorted.contains { other in
-            (other.spec.stack == service.spec.stack
-                || other.spec.task.networks.contains { networks.contains($0.network) })
-                && DataService(other, in: self, now: .zero) != nil
-        }
+        neighbours(of: service).contains { DataService($0, in: self, now: .zero) != nil }
     }
 
     /// How long the rollout of a service waits for a new task to become ready and to open its ports.
@@ -149,8 +171,8 @@ extension ClusterTask {
         guard let open = measuredPorts.map(Set.init)
         else { return [] }
         let lost = former.ports.filter { !open.contains($0) }
-        // A program that has kept some ports and exchanged others chooses those at random.
-        if open.isSubset(of: former.ports) || open.isDisjoint(with: former.ports) { return lost }
+        // A program that has opened other ports instead may choose them at random.
+        if open.isSubset(of: former.ports) { return lost }
         return lost.filter(entry.union(ExposedPorts.ports(in: spec.labels[ExposedPorts.label])).contains)
     }
 }

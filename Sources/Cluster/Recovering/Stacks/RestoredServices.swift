@@ -6,8 +6,9 @@ public import Primitives
 
 /// The past of the services that start on restored data, as far as the restore's verdict needs it.
 extension ClusterTables {
-    /// The names of the services that are failing before this data is restored, and do not fail the restore. If a server
-    /// on that data is failing, none of its stack is among them, because the others may fail for lack of it.
+    /// The names of the services that are failing before this data is restored, and do not fail the restore. The data may
+    /// be why a service fails, so it is not among them if it depends on a user of that data, or if its stack has a
+    /// database or a failing server on it.
     public func failingNeighbours(of data: [LostData], among services: [Service], at now: Timestamp) -> [String] {
         let users = Set(data.flatMap(\.services))
         let failing = services.filter { service in
@@ -19,10 +20,14 @@ extension ClusterTables {
             }
             return glance(at: service) != nil || isYoung && isFailing(service, at: now)
         }.map(\.spec)
-        let servers = failing.filter {
-            users.contains($0.name) && (!$0.isSetUp || $0.task.container.runsDatabaseServer)
+        let servers = services.map(\.spec).filter { spec in
+            users.contains(spec.name)
+                && (spec.task.container.runsDatabaseServer
+                    || !spec.isSetUp && failing.contains { $0.name == spec.name })
         }
-        return failing.filter { spec in !servers.contains { $0.stack == spec.stack } }.map(\.name)
+        return failing.filter { spec in
+            users.isDisjoint(with: spec.dependencyNames) && !servers.contains { $0.stack == spec.stack }
+        }.map(\.name)
     }
 
     /// The image that a service had at the backup of its own data, or else of its stack's; nil if it still has it.

@@ -73,4 +73,15 @@ import Testing
         let row = try #require(check.Services.first)
         #expect(row.NewMajorImage?.hasPrefix("reg.test/db:17") == true && row.NewMajorImage == row.NewerImages.last)
     }
+
+    @Test(arguments: [("mysql:8.0", true), ("mysql:8.0.1", false), ("web:8.0", false)])
+    func `A new minor version of a database has a word about data`(image: String, warns: Bool) throws {
+        var world = try UpdateWorld()
+        try world.add("db", image: image, schedule: nil)
+        world.tags = ["8.0", "8.1", "8.0.1", "8.0.2"]
+        try world.change { try $0.imageUpdates.setCheck("daily") }
+        try world.pass(seconds: 2)
+        let check = ImageCheck(WatchedImage.all(in: world.tables) { _ in true }, for: .administrator, in: world.tables)
+        #expect(check.Services.map { [$0.NewerImages.count == 1, $0.NewMinorWarning != nil] } == [[true, warns]])
+    }
 }

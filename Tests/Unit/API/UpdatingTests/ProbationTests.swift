@@ -61,7 +61,8 @@ import Testing
         #expect(message.contains("has crashed 2 times") && message.hasSuffix("The former image is back."))
     }
 
-    @Test mutating func `No later rollback returns to the failed image, and the stack is as its commit left it`() throws {
+    @Test mutating func `No later rollback returns to the failed image, and the stack is as its commit left it`() throws
+    {
         try add()
         let history = RevisionHistory(ofStack: "shop", in: world.tables, now: world.now)
         var (record, commit) = (StackRecord(id: StackID(value: 5), name: "shop"), SourceDeployment.blank)
@@ -121,7 +122,9 @@ import Testing
         #expect(world.notices.first?.summary.hasSuffix("has just crashed; the new image stays") == true)
     }
 
-    @Test(arguments: [["shop_web": .containerLost], ["shop_web": .nonZeroExit, "shop_db": .nonZeroExit]] as [[String: TaskCause]])
+    @Test(
+        arguments: [["shop_web": .containerLost], ["shop_web": .nonZeroExit, "shop_db": .nonZeroExit]]
+            as [[String: TaskCause]])
     mutating func `Reboots and a dependency that is down do not count`(faults: [String: TaskCause]) throws {
         try add("db")
         try add { $0.labels[ServiceSpec.dependenciesLabel] = "db" }
@@ -133,12 +136,82 @@ import Testing
         #expect(world.running("shop_web") == "two" && kinds == [.updated])
     }
 
+    @Test(arguments: [false, true])
+    mutating func `A database or a replaced server in its network needs no depends_on`(isDatabase: Bool) throws {
+        let network = try world.addNetwork()
+        world.ports = [5432]
+        try world.add("db", image: "db:1", stack: "shared", schedule: nil) {
+            ($0.task.networks, $0.task.container.arguments) = (
+                [.init(network: network)], isDatabase ? ["postgres"] : []
+            )
+        }
+        try add { $0.task.networks = [.init(network: network)] }
+        try update(["web": "two"], seconds: 20)
+        world.faults = ["shop_web": .nonZeroExit, "shared_db": isDatabase ? .nonZeroExit : .containerLost]
+        try world.pass(seconds: 60)
+        world.faults = [:]
+        try world.pass(seconds: 260)
+        #expect(world.running("shop_web") == "two" && kinds == [.updated])
+    }
+
+    @Test mutating func `A crash that an earlier image of the run has caused excuses nothing`() throws {
+        try add("db")
+        try add { $0.labels[ServiceSpec.dependenciesLabel] = "db" }
+        try update(["db": "two", "web": "late"], seconds: 1)
+        world.faults = ["shop_web": .nonZeroExit]
+        try world.pass(seconds: 2)
+        world.faults = [:]
+        try world.pass(seconds: 200)
+        #expect(world.running("shop_web") == "one" && world.hold("shop_web") == .failed)
+    }
+
+    @Test mutating func `The new image returns if the former one fails on another service's data`() throws {
+        try world.addData()
+        try add()
+        try update(["web": "late"], seconds: 20)
+        world.refused = "one"
+        try world.pass(seconds: 200)
+        #expect(world.running("shop_web") == "late" && kinds == [.failed])
+        #expect(world.notices.first?.lines.contains { $0.contains("is at its new version again") } == true)
+    }
+
+    @Test mutating func `A scheduled job goes back with the services of its image`() throws {
+        try add()
+        try world.add("report", schedule: nil) {
+            $0.mode = .replicatedJob(completions: 1, concurrent: 1)
+            $0.labels[JobSchedule.Label.times.rawValue] = "0 0 1 1 *"
+            $0.adaptToJob()
+        }
+        try world.pass(seconds: 10)
+        world.digests[Self.web] = "late"
+        try world.request(["web", "report"])
+        try world.pass(seconds: 150)
+        #expect(world.running("shop_web") == "one" && world.running("shop_report") == "one")
+        #expect(world.notices.first?.summary.hasSuffix("the former image runs") == true)
+    }
+
+    @Test mutating func `A service with data that closes a published port goes back after its start period`() throws {
+        let network = try world.addNetwork()
+        (world.ports, world.keptPorts) = ([22, 80], [22])
+        try world.addData()
+        try add {
+            $0.task.networks = [.init(network: network)]
+            ($0.endpointMode, $0.ports) = (.vip, [PortConfig(targetPort: 80, publishedPort: 8080, mode: .host)])
+        }
+        try update(["web": "deaf"], seconds: 500)
+        #expect(world.running("shop_web") == "deaf" && row?.Updating == false && world.notices.isEmpty)
+        try world.pass(seconds: 200)
+        #expect(world.running("shop_web") == "one" && kinds == [.failed])
+    }
+
     @Test mutating func `A database that has listened keeps an image that crashes late`() throws {
         let network = try world.addNetwork()
         world.ports = [5432]
         try add {
             let data = Mount.Source.volume(name: "rows", copiesImageContent: true, definition: VolumeDefinition())
-            ($0.task.container.arguments, $0.task.container.mounts) = (["postgres"], [Mount(source: data, target: "/data")])
+            ($0.task.container.arguments, $0.task.container.mounts) = (
+                ["postgres"], [Mount(source: data, target: "/data")]
+            )
             $0.task.networks = [.init(network: network)]
         }
         try update(["web": "late"], seconds: 200)
@@ -157,11 +230,14 @@ import Testing
         if kind == .besideData { try world.addData() }
         try add {
             $0.task.networks = [.init(network: network)]
-            if kind != .exposed { ($0.endpointMode, $0.ports) = (.vip, [PortConfig(targetPort: 80, publishedPort: 8080)]) }
+            if kind != .exposed {
+                ($0.endpointMode, $0.ports) = (.vip, [PortConfig(targetPort: 80, publishedPort: 8080)])
+            }
             if kind == .withStartPeriod { $0.labels[Readiness.Label.startPeriod.rawValue] = "10m" }
         }
         func deafPorts() -> [[UInt16]] {
-            world.tables.service(named: "shop_web").map { world.tables.deafTasks(of: $0, now: world.now).map(\.ports) } ?? []
+            world.tables.service(named: "shop_web").map { world.tables.deafTasks(of: $0, now: world.now).map(\.ports) }
+                ?? []
         }
         try update(["web": "deaf"], seconds: 110)
         #expect(world.running("shop_web") == "deaf" && deafPorts().isEmpty)

@@ -103,4 +103,16 @@ import Testing
         ]
         #expect(check.Services.map(\.LeftOutBecause) == expected)
     }
+
+    @Test mutating func `A completed service is left out, unless another one depends on it`() throws {
+        for key in ["import", "migrate"] { try world.add(key, schedule: nil) { $0.task.restart.condition = .none } }
+        try world.add("web", schedule: nil) { $0.labels[ServiceSpec.dependenciesLabel] = "migrate" }
+        try world.pass(seconds: 5)
+        #expect(check.Services.allSatisfy { $0.LeftOutBecause == nil })
+        for task in world.tables.tasks.sorted where task.serviceName != "shop_web" {
+            try world.apply([.observeTask(task.id, TaskStatus(state: .complete, timestamp: world.now))])
+        }
+        try world.pass(seconds: 5)
+        #expect(check.Services.map(\.LeftOutBecause) == ["it has run to its end, and would run again", nil, nil])
+    }
 }

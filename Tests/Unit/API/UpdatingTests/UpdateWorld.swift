@@ -25,8 +25,12 @@ struct UpdateWorld {
     /// if it begins with `late`. With `deaf`, they do not open ``ports``.
     var digests: [String: String] = [:]
     var ports: [UInt16] = []
+    /// The ports that a `deaf` task still opens.
+    var keptPorts: [UInt16] = []
     /// The tasks of these services end with this cause two seconds after each start.
     var faults: [String: TaskCause] = [:]
+    /// Tasks of this digest crash at once, as on a migrated database.
+    var refused: String?
     var tags: [String] = []
     var platforms = [Platform(architecture: "amd64", os: "linux")]
     /// Replaces all answers.
@@ -194,11 +198,13 @@ struct UpdateWorld {
     private mutating func runAgent() throws {
         for task in tables.tasks.sorted where task.status.state >= .assigned && !task.status.state.isTerminal {
             var status = TaskStatus(state: .running, timestamp: now, isServing: true)
-            let (image, age) = (task.spec.container.image, task.status.state == .running ? now - task.status.timestamp : .zero)
+            let (image, age) = (
+                task.spec.container.image, task.status.state == .running ? now - task.status.timestamp : .zero
+            )
             let fault = age >= .seconds(20) && image.contains("sha256:late") ? .nonZeroExit : faults[task.serviceName]
             if !ports.isEmpty {
                 status.container = .blank
-                status.container?.listeningPorts = image.contains("sha256:deaf") ? [] : ports
+                status.container?.listeningPorts = image.contains("sha256:deaf") ? keptPorts : ports
             }
             if image.contains("sha256:deaf"), !task.entryPorts(in: nil).isEmpty {
                 status.statedCause = Cause(TaskCause.portClosed, subject: TaskCause.nowhere)
@@ -210,7 +216,7 @@ struct UpdateWorld {
                 status.cause = .imageUnavailable
             } else if task.desiredState < .running {
                 status = TaskStatus(state: .ready, timestamp: now)
-            } else if task.spec.container.image.contains("sha256:bad") {
+            } else if image.contains("sha256:bad") || refused.map(image.hasSuffix) == true {
                 status = TaskStatus(state: .failed, timestamp: now, error: "task: non-zero exit (1)")
             } else if let fault, age >= .seconds(2) {
                 status = TaskStatus(state: .failed, timestamp: now, error: "task: non-zero exit (1)")

@@ -121,6 +121,25 @@ import Testing
             world.tables.failingNeighbours(of: [data], among: world.tables.services.sorted, at: world.now) == excused)
     }
 
+    @Test(arguments: [false, true])
+    func aClientOfTheRestoredDataIsNotExcused(isDatabase: Bool) throws {
+        var (world, data) = (try World(nodes: 1), LostData())
+        data.services = ["shop_db"]
+        _ = try world.service("shop_db") {
+            $0.labels[ClusterTask.stackLabel] = "shop"
+            if isDatabase { $0.task.container.arguments = ["postgres"] }
+        }
+        let app = try world.service("shop_app") {
+            $0.labels[ClusterTask.stackLabel] = "shop"
+            if !isDatabase { $0.labels[ServiceSpec.dependenciesLabel] = "db" }
+        }
+        let task = try world.task(of: app, on: world.tables.nodes.sorted.first?.id, .starting)
+        try world.observe(task, .failed, error: "exit 1")
+        let all = world.tables.services.sorted
+        #expect(world.tables.failingNeighbours(of: [], among: all, at: world.now) == ["shop_app"])
+        #expect(world.tables.failingNeighbours(of: [data], among: all, at: world.now).isEmpty)
+    }
+
     @Test(arguments: [(4, ["app"]), (6, [])] as [(Int, [String])])
     func aServiceThatCrashedAtItsStartIsNoFailingNeighbour(uptime: Int, excused: [String]) throws {
         var world = try World(nodes: 1)
