@@ -28,8 +28,8 @@ import Testing
 
     @Test(arguments: ["{cron: '0 4 * * 0'}", "['@daily']"])
     func `A map or list is not taken for an empty schedule`(value: String) throws {
-        let plan = try load("x-auto-update: \(value)\nservices:\n  a: {image: web}\n")
-        let expected = "x-auto-update is ignored: it takes one schedule, such as \"0 4 * * 0\", or false"
+        let plan = try load("services:\n  a: {image: web, x-auto-update: \(value)}\n")
+        let expected = "services.a.x-auto-update is ignored: it takes one schedule, such as \"0 4 * * 0\", or false"
         #expect(plan.warnings.map(\.message) == [expected])
     }
 
