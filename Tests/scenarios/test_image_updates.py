@@ -260,6 +260,18 @@ class UpdatesWithData(UpdateCase):
         self.swarmctl(*shlex.split(advised))
         self.becomes(self.page, "one")
 
+    def test_restore_continues_a_rollback_that_has_failed_on_converted_data(self) -> None:
+        self.publish("one", store(1))
+        self.release_with_data()
+        self.publish("two", store(2))
+        self.update(seconds=400)
+        backup = re.search(r"with backup (\w+)", self.swarmctl("stack", "status", self.name).text)[1]
+        self.fails_with("paused", self.swarmctl, "stack", "rollback", self.name)
+        self.becomes(self.page, "two")
+        self.swarmctl("stack", "restore", self.name, "--at", backup)
+        self.assertEqual(self.page(), "one")
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "cat", "/data/format").text, "1")
+
     def test_update_fails_although_the_converted_service_keeps_its_image(self) -> None:
         self.publish("one", store(1))
         worker = {"image": self.image, "environment": ["IS_WORKER=1"]}

@@ -32,4 +32,5 @@ public enum ImageUpdateLimits {
     static let faultBytes = 300
     static let watchedImages = 100
     static let countedCrashes = 20
+    static let excusedCrashes = 40
 }

@@ -36,23 +36,27 @@ extension RunDraft {
         }
         guard services.count == probation.changes.count, write.cluster.openRestore?.stack != run.stack else {
             let reason = "something else has changed it, so its watch has ended without a verdict"
-            return conclude(.updated, "\(success); \(reason)", [])
+            let stays = run.updating.contains { tables.service(named: $0)?.spec.task.container.image == run.image }
+            return conclude(.updated, "\(success); \(reason)", stays ? [] : ["It no longer has that image."])
         }
         services.removeAll(where: \.spec.mode.isJob)
-        for service in services where probation.steady.contains(service.spec.name) {
-            let crashes = tables.ownCrashes(of: service)
-            for task in crashes where task.dueAt <= since + ProbationLimits.period { probation.count(task.name) }
+        for (task, isExcused) in services.flatMap(tables.crashes) where task.dueAt <= since + ProbationLimits.period {
+            probation.note(task.name, isExcused: isExcused)
         }
+        let isCutOff = services.contains { closedPorts(of: $0) != nil }
+        probation.closedSince = isCutOff ? min(now, probation.closedSince ?? now) : nil
         let isNew = probation != run.probation
         run.probation = probation
+        // A closed port is watched until the start period has ended.
+        let overtime = services.filter { closedPorts(of: $0) != nil }.map(\.spec.dataStartPeriod).max() ?? .zero
         if let failure = services.lazy.compactMap({ [self] in self.failure(of: $0, probation) }).first {
             // The watch of another image's tasks may be waiting for this very service.
             let isFree = tables.deployments(ofStack: run.stack).allSatisfy {
                 $0.isFinished || $0.phase == .preparing || $0.isOfImageUpdate && $0.phase == .watching
             }
             if isFree { return takeBack(probation.changes, because: failure, &random) }
-        } else if services.allSatisfy({ max(now - since, since - now) >= duration(for: $0) }) {
-            let doubts = services.compactMap(doubt(about:))
+        } else if max(now - since, since - now) >= ProbationLimits.period + overtime {
+            let doubts = services.compactMap { doubt(about: $0, probation) }
             if doubts.isEmpty { return conclude(.updated, success, []) }
             let summary = "\(success), but \(doubts.joined(separator: "; ")); the new image stays"
             return conclude(.failed, summary, ["See more: swarmctl status"] + services.compactMap(tables.wayBack))
@@ -60,32 +64,30 @@ extension RunDraft {
         return isNew ? stored() : nil
     }
 
-    /// A service that has closed a published port is watched until its start period has ended.
-    private func duration(for service: Service) -> Duration {
-        let isCutOff = tables.deafTasks(of: service, now: now).contains { $0.task.isCutOff(at: $0.ports) }
-        return ProbationLimits.period + (isCutOff ? service.spec.dataStartPeriod : .zero)
+    /// The ports that a task has lost, if one of them is published or routed.
+    private func closedPorts(of service: Service) -> [UInt16]? {
+        tables.deafTasks(of: service, for: .zero, now: now).first { $0.task.isCutOff(at: $0.ports) }?.ports
     }
 
     private func failure(of service: Service, _ probation: ImageProbation) -> String? {
         let name = service.spec.name
-        let replicas = probation.crashes.filter { $0.hasPrefix(name + ".") }.map(ImageProbation.replica)
-        if let replica = replicas.first(where: { own in replicas.count { $0 == own } >= ProbationLimits.crashes }) {
-            let error = tables.problems(of: service).first { $0.hasPrefix(replica + ":") }.map { " (\($0))" }
-            return "\(replica) has crashed \(ProbationLimits.crashes) times on its new image\(error ?? "")"
+        if probation.steady.contains(name) {
+            if let replica = probation.crashingReplica(of: name) {
+                let error = tables.problems(of: service).first { $0.hasPrefix(replica + ":") }?.dropFirst(replica.count)
+                return "\(replica) has crashed \(ProbationLimits.crashes) times on its new image\(error ?? "")"
+            }
+            let hasCrashed = probation.crashes.contains { $0.hasPrefix(name + ".") }
+            if hasCrashed, let reason = tables.failureForGood(of: service) { return reason }
         }
-        if !replicas.isEmpty, let reason = tables.failureForGood(of: service) { return reason }
+        guard let since = probation.closedSince, let ports = closedPorts(of: service) else { return nil }
         let time = tables.mustListenSoon(service) ? ProbationLimits.listenTimeout : service.spec.dataStartPeriod
-        guard
-            let deaf = tables.deafTasks(of: service, for: time, now: now).first(where: {
-                $0.task.isCutOff(at: $0.ports)
-            })
-        else { return nil }
-        return Self.text(ofLost: deaf.ports, of: name)
+        return now - since >= time ? Self.text(ofLost: ports, of: name) : nil
     }
 
     /// Why the image may be broken, although that does not take it back.
-    private func doubt(about service: Service) -> String? {
+    private func doubt(about service: Service, _ probation: ImageProbation) -> String? {
         let name = service.spec.name
+        if probation.crashingReplica(of: name) != nil { return "\(name) crashes, as it did before" }
         if let deaf = tables.deafTasks(of: service, now: now).first { return Self.text(ofLost: deaf.ports, of: name) }
         if tables.isFailing(service, at: now) { return "\(name) is down or has just crashed" }
         let faults = tables.entryNodes.flatMap { $0.description?.frontDoor.failingRoutes ?? [] }
@@ -120,12 +122,22 @@ extension ImageProbation {
         String(task[..<(task.lastIndex(of: ".") ?? task.endIndex)])
     }
 
-    /// Keeps only as many crashes as a verdict needs.
-    fileprivate mutating func count(_ task: String) {
+    fileprivate func crashingReplica(of service: String) -> String? {
+        let replicas = crashes.filter { $0.hasPrefix(service + ".") }.map(Self.replica)
+        return replicas.first { own in replicas.count { $0 == own } >= ProbationLimits.crashes }
+    }
+
+    /// Judges each crash once, and keeps only as many as a verdict needs.
+    fileprivate mutating func note(_ task: String, isExcused: Bool) {
+        if crashes.contains(task) || excused.contains(task) { return }
+        if isExcused {
+            excused += excused.count < ImageUpdateLimits.excusedCrashes ? [task] : []
+            return
+        }
         let earlier = crashes.count { Self.replica(of: $0) == Self.replica(of: task) }
-        let hasRoom =
-            earlier == 0 ? crashes.count < ImageUpdateLimits.countedCrashes : earlier < ProbationLimits.crashes
-        if hasRoom, !crashes.contains(task) { crashes.append(task) }
+        if earlier == 0 ? crashes.count < ImageUpdateLimits.countedCrashes : earlier < ProbationLimits.crashes {
+            crashes.append(task)
+        }
     }
 }
 

@@ -174,8 +174,12 @@ struct RunDraft {
             return beginProbation(after: deployment) ?? conclude(.updated, success, [])
         }
         var summary = "The update of \(subject) to \(new) has failed (\(cause.name))"
-        if hasNewImage {
+        if cause.kind(DeploymentCause.self) == .superseded {
+            (summary, lines) = (summary + ", because something else has changed the stack meanwhile", [])
+        } else if hasNewImage {
             summary += ", and the new image stays"
+            let back = group.filter { $0.service.imageUpdatedAt != nil && !lines.isEmpty }.map(\.name)
+            lines += back.map { "Before that restore, return to the former image: swarmctl service rollback \($0)" }
             let fates = deployment.partialRollback(in: tables)?.split(separator: "\n").dropFirst() ?? []
             lines = fates.map { String($0) } + lines
         } else if group.contains(where: { tables.isFailing($0.service, at: now) }) {

@@ -91,6 +91,10 @@ public struct ImageProbation: Hashable, Sendable {
     public var changes: [StoredDeployment.ServiceChange] = []
     /// The names of the tasks whose crashes count, with their IDs. The managers keep only the last few tasks.
     public var crashes: [String] = []
+    /// Those that do not count. A task's status does not say when a dependency began to listen again.
+    public var excused: [String] = []
+    /// Since when a service lacks a published or routed port of its former version.
+    public var closedSince: Timestamp?
 
     public init() {}
 }
@@ -158,6 +162,8 @@ extension ImageProbation: StructMessage {
         try coder.field(2, "since", &since)
         try coder.list(3, "changes", &changes)
         try coder.list(4, "crashes", &crashes)
+        try coder.list(5, "excused", &excused)
+        try coder.field(6, "closed_since", &closedSince)
         coder.uses(.imageProbation, if: true)
     }
 }

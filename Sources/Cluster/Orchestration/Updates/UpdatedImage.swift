@@ -61,16 +61,16 @@ extension ClusterTables {
         }
     }
 
-    /// The crashed tasks of the present version, oldest first, except for those that may have lacked another service.
+    /// The crashed tasks of the present version, oldest first. Those that may have lacked another service are excused.
     ///
     /// Many files have no `depends_on`. So a database nearby counts without it, and so does any server that was
     /// replaced at that time. One that only crashes does not, because two broken images would excuse each other.
-    public func ownCrashes(of service: Service) -> [ClusterTask] {
+    public func crashes(of service: Service) -> [(task: ClusterTask, isExcused: Bool)] {
         let crashes = tasks(of: service.id).filter(service.hasCrashed).sorted { $0.creationOrder < $1.creationOrder }
-        if crashes.isEmpty || isMutant("OUTAGE_BLAMED_ON_IMAGE") { return crashes }
+        if crashes.isEmpty || isMutant("OUTAGE_BLAMED_ON_IMAGE") { return crashes.map { ($0, false) } }
         let others = neighbours(of: service).filter { $0.id != service.id && !$0.spec.mode.isJob }
-        return crashes.filter { crash in
-            others.allSatisfy { other in
+        return crashes.map { crash in
+            let isExcused = others.contains { other in
                 let wasReplaced = tasks(of: other.id).contains { task in
                     task.status.state.isTerminal && !other.hasCrashed(task)
                         && task.status.timestamp > crash.dueAt - ProbationLimits.restartTime
@@ -79,8 +79,9 @@ extension ClusterTables {
                     service.spec.dependencyNames.contains(other.spec.name)
                     || other.spec.task.container.runsDatabaseServer
                     || wasReplaced && other.provenPorts?.ports.isEmpty == false
-                return !isNeeded || hasServed(other, since: crash.dueAt)
+                return isNeeded && !hasServed(other, since: crash.dueAt)
             }
+            return (crash, isExcused)
         }
     }
 
@@ -92,27 +93,25 @@ extension ClusterTables {
         }
     }
 
-    /// The leader writes a task when it begins to serve or to listen, and hardly ever after that.
+    /// Whether a task has served since that time, and listens now if the service does that at all.
     private func hasServed(_ service: Service, since time: Timestamp) -> Bool {
         let wanted = tasks(of: service.id).filter { $0.isActive && $0.status.state != .complete }
         return wanted.isEmpty
             || wanted.contains { task in
-                task.status.isFullyServing && task.meta.updatedAt <= time && isReachable(task)
+                task.status.isFullyServing && task.status.timestamp <= time && isReachable(task)
                     && (task.measuredPorts != [] || service.provenPorts?.ports.isEmpty != false)
             }
     }
 
     private func isReachable(_ task: ClusterTask) -> Bool { task.nodeID.flatMap { nodes[$0] }?.status.state == .ready }
 
-    /// The running tasks of an updated image that have lacked ports of their predecessor for so long.
+    /// The tasks of an updated image that have run for so long, and lack ports of their predecessor.
     public func deafTasks(of service: Service, for time: Duration = ProbationLimits.listenTimeout, now: Timestamp)
         -> [(task: ClusterTask, ports: [UInt16])]
     {
         guard service.imageUpdatedAt != nil else { return [] }
         return tasks(of: service.id, desiring: .running).sorted { $0.id < $1.id }.compactMap { task in
-            // A task that has served may have closed the port only with its last report.
-            let since = max(task.status.stateSince, task.status.lacksPort ? .zero : task.meta.updatedAt)
-            guard task.serviceVersion == service.taskVersion, isReachable(task), now - since >= time,
+            guard task.serviceVersion == service.taskVersion, isReachable(task), now - task.status.stateSince >= time,
                 case let ports = task.lostPorts(of: service.spec), !ports.isEmpty
             else { return nil }
             return (task, ports)

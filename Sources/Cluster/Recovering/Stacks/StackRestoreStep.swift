@@ -46,6 +46,12 @@ extension StackRestore {
             let obstacle = tables.obstacle(toRestoring: stack)
             return write(entering(obstacle == nil ? .stopping : .discarding, fault: obstacle, now))
         case (.stopping, _):
+            // A rollback that has failed on converted data would start the converting image on the restored data.
+            if let paused = tables.services(ofStack: stack).first(where: { $0.update?.state == .rollbackPaused }) {
+                return .write([
+                    .update(.service(ServiceUpdates.updated(paused, to: paused.spec, now: now)), bySpec: false)
+                ])
+            }
             let tasks = tables.services(ofStack: stack).flatMap { tables.tasks(of: $0.id) }.sorted { $0.id < $1.id }
             let stopped = tasks.filter(tables.endsForRestore).prefix(StackRestoreLimits.stopsPerTransaction)
             if !stopped.isEmpty { return .write(stopped.map { .update(.task($0.desiring(.shutdown)), bySpec: false) }) }
@@ -138,7 +144,11 @@ extension ClusterTables {
 
     /// A server that has used up its restarts on the present data gets a new task too. A failed migration does not.
     fileprivate func endsForRestore(_ task: ClusterTask) -> Bool {
-        guard task.desiredState <= .running, task.status.state >= .assigned else { return false }
+        guard task.desiredState <= .running else { return false }
+        guard task.status.state >= .assigned else {
+            return services[task.serviceID].map { $0.update?.state == .rollbackStarted && !isUpToDate(task, of: $0) }
+                == true
+        }
         guard task.status.state.isTerminal, let spec = services[task.serviceID]?.spec else { return true }
         return task.status.state != .complete && !task.isOfJob
             && (!spec.isSetUp || spec.task.container.runsDatabaseServer)

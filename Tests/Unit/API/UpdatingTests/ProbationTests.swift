@@ -118,8 +118,8 @@ import Testing
         try add { $0.task.container.image = "\(Self.web)@sha256:late-before" }
         try world.pass(seconds: 30)
         try update(["web": "late"], seconds: 340)
-        #expect(world.running("shop_web") == "late" && kinds == [.failed])
-        #expect(world.notices.first?.summary.hasSuffix("has just crashed; the new image stays") == true)
+        #expect(world.running("shop_web") == "late" && kinds == [.failed], "\(world.story)")
+        #expect(world.notices.first?.summary.hasSuffix("crashes, as it did before; the new image stays") == true)
     }
 
     @Test(
@@ -171,7 +171,7 @@ import Testing
         try update(["web": "late"], seconds: 20)
         world.refused = "one"
         try world.pass(seconds: 200)
-        #expect(world.running("shop_web") == "late" && kinds == [.failed])
+        #expect(world.running("shop_web") == "late" && kinds == [.failed], "\(world.story)")
         #expect(world.notices.first?.lines.contains { $0.contains("is at its new version again") } == true)
     }
 
@@ -204,6 +204,16 @@ import Testing
         #expect(world.running("shop_web") == "one" && kinds == [.failed])
     }
 
+    @Test mutating func `A rollback by hand during the update is not taken for a failure of the former image`() throws {
+        try world.addData()
+        try add { $0.update.monitor = .seconds(60) }
+        try update(["web": "two"], seconds: 20)
+        try world.update("shop_web") { $0.task.container.image = "\(Self.web)@sha256:one" }
+        try world.pass(seconds: 20)
+        #expect(world.notices.map { $0.summary.hasSuffix("changed the stack meanwhile") } == [true], "\(world.story)")
+        #expect(world.notices.first?.lines.contains { $0.contains("stack restore") } == false)
+    }
+
     @Test mutating func `A database that has listened keeps an image that crashes late`() throws {
         let network = try world.addNetwork()
         world.ports = [5432]
@@ -215,7 +225,7 @@ import Testing
             $0.task.networks = [.init(network: network)]
         }
         try update(["web": "late"], seconds: 200)
-        #expect(world.running("shop_web") == "late" && kinds == [.failed])
+        #expect(world.running("shop_web") == "late" && kinds == [.failed], "\(world.story)")
         #expect(world.notices.first?.summary.hasSuffix("and the new image stays") == true && row?.WayBack == nil)
     }
 
@@ -240,7 +250,7 @@ import Testing
                 ?? []
         }
         try update(["web": "deaf"], seconds: 110)
-        #expect(world.running("shop_web") == "deaf" && deafPorts().isEmpty)
+        #expect(world.running("shop_web") == "deaf" && deafPorts().isEmpty, "\(world.story)")
         try world.pass(seconds: 40)
         #expect(world.running("shop_web") == (kind == .published ? "one" : "deaf"))
         #expect(deafPorts() == (kind == .published ? [] : [[80]]))

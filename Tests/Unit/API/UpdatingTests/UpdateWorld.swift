@@ -64,6 +64,9 @@ struct UpdateWorld {
     mutating func addNetwork() throws -> NetworkID {
         let id = NetworkID(value: 9)
         try apply([.create(.network(Network(id: id, spec: NetworkSpec(name: "shop_default"))))])
+        try apply([
+            .create(.network(Network(id: NetworkID(value: 8), spec: NetworkSpec(name: "ingress", isIngress: true))))
+        ])
         return id
     }
 
@@ -130,6 +133,11 @@ struct UpdateWorld {
     /// The digest of a service, without `sha256:`.
     func running(_ name: String) -> String {
         String(tables.service(named: name)?.spec.task.container.image.split(separator: ":").last ?? "")
+    }
+
+    /// The messages and the deployments' ends, to explain a failed check.
+    var story: [String] {
+        notices.map(\.summary) + tables.deployments(ofStack: "shop").map { "\($0.phase): \($0.message)" }
     }
 
     func hold(_ name: String) -> ImageHold? {
