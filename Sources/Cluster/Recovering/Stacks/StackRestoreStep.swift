@@ -47,7 +47,10 @@ extension StackRestore {
             return write(entering(obstacle == nil ? .stopping : .discarding, fault: obstacle, now))
         case (.stopping, _):
             // A rollback that has failed on converted data would start the converting image on the restored data.
-            if let paused = tables.services(ofStack: stack).first(where: { $0.update?.state == .rollbackPaused }) {
+            let paused = tables.services(ofStack: stack).first {
+                $0.update.map { $0.state == .rollbackPaused && $0.startedAt < since } == true
+            }
+            if let paused {
                 return .write([
                     .update(.service(ServiceUpdates.updated(paused, to: paused.spec, now: now)), bySpec: false)
                 ])
