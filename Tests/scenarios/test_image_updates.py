@@ -198,6 +198,14 @@ class FailedImages(UpdateCase):
         self.update()
         self.assertEqual(self.page(), "two")
 
+    def test_the_advised_command_shows_why_a_hook_has_failed(self) -> None:
+        self.publish("one")
+        self.release(**{"x-pre-deploy": "sh -c 'echo no such column; [ ! -e /broken/now ]'"}, volumes=[f"{self.folder}:/broken"])
+        self.publish("two")
+        (self.folder / "now").touch()
+        self.fails_with(f"swarmctl stack logs {self.name}", self.update)
+        self.becomes(lambda: self.swarmctl("stack", "logs", self.name).output.count("no such column"), 2)
+
     def test_a_commit_keeps_the_running_image_and_a_user_is_warned(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF}

@@ -53,6 +53,9 @@ struct StackUpdate: WaitingCommand {
         for row in rows where !failed.isEmpty && !passed.contains(row) {
             lines += await engine.lastLines(ofService: row.Name, digest: row.NewerDigest ?? row.RunningDigest)
         }
+        if failed.flatMap(\.Steps).contains(where: { $0.Kind == "hook" && $0.State == "failed" }) {
+            lines.append("Read the output of x-pre-deploy: swarmctl stack logs \(stack)")
+        }
         lines += changed.compactMap(\.WayBack) + ["See: swarmctl status --since 1h"]
         throw CommandFailure(lines.joined(separator: "\n"), status: .notReached)
     }
