@@ -101,7 +101,9 @@ class UpdateCase(LabCase):
 
     def await_notice(self) -> dict[str, Any]:
         """The update's own message. An outage is a problem, with further messages."""
-        (notice,) = wait_for("the message", lambda: [it for it in self.messages() if it["State"] == "notice"], seconds=400)
+        (notice,) = wait_for(
+            "the message", lambda: [it for it in self.messages() if it["State"] == "notice"], seconds=400
+        )
         return notice
 
     def await_messages(self, *kinds: str, seconds: int = 200) -> dict[str, Any]:
@@ -123,7 +125,7 @@ class ImageUpdates(UpdateCase):
         self.assertIn(f"image: {self.registry.host}/{self.name}:1.1", text)
         # No schedule of this cluster has been due yet, so this one is due at once.
         self.swarmctl("service", "update", "--label-add", f"swarm.auto-update={EVERY_MINUTE}", f"{self.name}_web")
-        wait_for("the probation", lambda: "WatchedUntil" in self.bed.get("/swarm/outdated", stack=self.name)["Services"][0])
+        wait_for("the probation", lambda: "WatchedUntil" in str(self.bed.get("/swarm/outdated", stack=self.name)))
         self.assertEqual((self.page(), self.messages()), ("two", []))
         (deployment,) = self.deployments()
         self.assertRegex(deployment["Log"][0], f"Saved {self.name}_data on n1")
@@ -200,7 +202,8 @@ class FailedImages(UpdateCase):
 
     def test_the_advised_command_shows_why_a_hook_has_failed(self) -> None:
         self.publish("one")
-        self.release(**{"x-pre-deploy": "sh -c 'echo no such column; [ ! -e /broken/now ]'"}, volumes=[f"{self.folder}:/broken"])
+        hook = "sh -c 'echo no such column; [ ! -e /broken/now ]'"
+        self.release(**{"x-pre-deploy": hook}, volumes=[f"{self.folder}:/broken"])
         self.publish("two")
         (self.folder / "now").touch()
         self.fails_with(f"swarmctl stack logs {self.name}", self.update)

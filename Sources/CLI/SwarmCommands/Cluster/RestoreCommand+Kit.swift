@@ -235,7 +235,8 @@ struct KitRestoreOptions: ParsableArguments {
                 if wait.neighbours.isSuperset(of: progress.Starting.keys) { return (progress, nil) }
                 var failure = CommandFailure("not all services have started: `swarmctl status` shows why")
                 if drill { failure.message += ". A program that needs the internet cannot reach it in a drill" }
-                return (progress, await wait.explained(failure, images: plan?.ChangedImages))
+                let explained = await wait.explained(failure, images: plan?.ChangedImages)
+                return (progress, explained)
             }
             try await Task.sleep(for: Self.pollInterval)
         }
