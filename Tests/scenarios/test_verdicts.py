@@ -156,14 +156,16 @@ class DatabaseCase(RestoreCase):
         build_postgres(cls("setUp"))
 
     def sql(self, text: str) -> str:
-        return self.swarmctl("exec", f"{self.name}_db.1", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text).text
+        psql = ["psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text]
+        return self.swarmctl("exec", f"{self.name}_db.1", *psql).text
 
     def begin(self, column: Column) -> None:
         db = {"image": "postgres:15", "ports": [f"{self.port}:5432"], "volumes": [f"data:{DATA}"]}
         db["environment"] = {"POSTGRES_PASSWORD_FILE": "/www/index.html", "PGPASSWORD": "hello"}
         self.deploy({"services": {"db": db | patience(column)}, "volumes": {"data": {}}})
         eventually(lambda: self.sql("create table orders as select 1"))
-        self.becomes(lambda: self.tasks(f"{self.name}_db")[0]["Status"]["ContainerStatus"].get("ListeningPorts"), [5432])
+        name = f"{self.name}_db"
+        self.becomes(lambda: self.tasks(name)[0]["Status"]["ContainerStatus"].get("ListeningPorts"), [5432])
         self.shell(f"cd {DATA}; {column.damage}")
 
     def judge(self, result: Result, column: Column, status: int) -> None:
