@@ -56,10 +56,14 @@ extension ContainerTasks {
     }
 
     private static func dockerName(of id: String) -> String? {
-        struct Stored: Decodable { var Name: String }
+        struct Stored: Decodable {
+            var name: String
+
+            private enum CodingKeys: String, CodingKey { case name = "Name" }
+        }
         let text = (try? File.readText("/var/lib/docker/containers/\(id)/config.v2.json")) ?? ""
         return (try? DockerJSON.decode(Stored.self, from: text.utf8)).map {
-            "Docker's container \($0.Name.dropFirst())"
+            "Docker's container \($0.name.dropFirst())"
         }
     }
 }
