@@ -254,7 +254,11 @@ final class SimulatedAgent {
     func act(_ event: (inout Agent) -> [Agent.Directive]) {
         guard var running = daemon else { return }
         daemon = nil
-        let directives = event(&running)
+        // No server is outside of the tasks. An answer at once draws no random number, so recorded seeds keep their runs.
+        let directives = event(&running).flatMap { directive -> [Agent.Directive] in
+            guard case .searchServers(let id, _) = directive else { return [directive] }
+            return running.onServerSearch(id, server: nil, now: now, wallClock: wallClock)
+        }
         running.assertSound()
         daemon = running
         for directive in directives { perform(directive) }
@@ -318,9 +322,7 @@ extension SimulatedAgent {
         switch directive {
         case .prepare(let task, _, _):
             later(5...300) { [self] in prepared(task) }
-        case .cancelPreparation: break
-        case .searchServers(let id, _):
-            later(1...20) { [self] in act { $0.onServerSearch(id, server: nil, now: now, wallClock: wallClock) } }
+        case .cancelPreparation, .searchServers: break
         case .start(let id):
             requireFresh(id)
             leases.covered[id] = records[id].map { .init(of: $0.task) }
