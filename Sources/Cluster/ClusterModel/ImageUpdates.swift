@@ -91,7 +91,7 @@ public struct ImageProbation: Hashable, Sendable {
     public var changes: [StoredDeployment.ServiceChange] = []
     /// The names of the tasks whose crashes count, with their IDs. The managers keep only the last few tasks.
     public var crashes: [String] = []
-    /// Those that do not count. A task's status does not say when a dependency began to listen again.
+    /// Crashed tasks that do not count. A task's status does not say when a dependency began to listen again.
     public var excused: [String] = []
     /// Since when a service lacks a published or routed port of its former version.
     public var closedSince: Timestamp?
