@@ -2,13 +2,16 @@ import ClusterModel
 public import ClusterState
 import Deploying
 import Orchestration
+public import Primitives
 public import SourceSchema
 
 extension ImageCheck {
-    /// Adds what an update of the stack would back up and leave out.
+    /// Adds what an update of the stack would back up and leave out, and what it waits for.
     ///
     /// - Parameter images: those of ``Services``, in the same order.
-    public mutating func describeUpdate(of images: [WatchedImage], ofStack stack: String, in tables: ClusterTables) {
+    public mutating func describeUpdate(
+        of images: [WatchedImage], ofStack stack: String, in tables: ClusterTables, now: Timestamp
+    ) {
         let saved = tables.saves(ofStack: stack).map { save -> String in
             let (name, volumes) = (save.order.volume, save.node.description?.volumes)
             let target = volumes?.named(name)?.data?.target ?? ""
@@ -17,6 +20,8 @@ extension ImageCheck {
         (Saved, Unsaved) = (Set(saved).sorted(), tables.unsavedData(ofStack: stack))
         for (index, image) in images.enumerated() {
             Services[index].LeftOutBecause = image.reasonToLeaveOut(in: tables)
+            let run = tables.imageUpdates.runs.last { $0.services.contains(image.name) }
+            if run?.deployment == nil { Services[index].WaitsFor = run?.obstacle(in: tables, now: now) }
         }
     }
 }

@@ -32,7 +32,7 @@ extension ImageUpdater {
             let time = ImageUpdateLimits.runTime.inWords.lowercased()
             return draft.skip(group, "other deployments, restores or backups have taken \(time)", &random)
         }
-        guard !draft.isBusy else {
+        guard run.obstacle(in: tables, now: now) == nil else {
             if savedFor?.run == run.number { savedFor = nil }
             return nil
         }
@@ -99,6 +99,18 @@ extension ImageUpdater {
 }
 
 extension ImageUpdateRun {
+    /// What its next deployment waits for, in words. They name no other stack, which the reader may not view.
+    func obstacle(in tables: ClusterTables, now: Timestamp) -> String? {
+        if tables.cluster?.openRestore?.stack == stack || !tables.lostData.isEmpty { return "a restore" }
+        let updates = tables.imageUpdates.runs.compactMap(\.deployment).compactMap { tables.deployments[$0] }
+        let isChanging =
+            updates.contains { $0.stack == stack } || tables.deployments(ofStack: stack).contains { !$0.isFinished }
+            || tables.stack(named: stack)?.source?.returnRevision != nil
+        if isChanging { return "another deployment of this stack" }
+        let isTaken = updates.contains { now - $0.meta.createdAt < ImageUpdateLimits.exclusiveTime }
+        return isTaken ? "the update of another stack" : nil
+    }
+
     func images(in tables: ClusterTables) -> [WatchedImage] {
         services.compactMap(tables.service(named:)).filter {
             $0.spec.stack == stack && (!isScheduled || $0.spec.labels[ImageUpdates.label] != nil)

@@ -16,15 +16,6 @@ struct RunDraft {
     private var subject: String { run.updating.joined(separator: ", ") }
     var success: String { "Updated \(subject) to \(run.image.withShortDigest)" }
 
-    /// Whether something else changes the stack, or another update is under way.
-    var isBusy: Bool {
-        let updates = tables.imageUpdates.runs.compactMap(\.deployment).compactMap { tables.deployments[$0] }
-        return updates.contains { $0.stack == run.stack || now - $0.meta.createdAt < ImageUpdateLimits.exclusiveTime }
-            || tables.deployments(ofStack: run.stack).contains { !$0.isFinished }
-            || tables.stack(named: run.stack)?.source?.returnRevision != nil
-            || write.cluster.openRestore?.stack == run.stack || !tables.lostData.isEmpty
-    }
-
     /// A node of the services that cannot run the image. Publishers add the platforms of an index one by one.
     func node(unfitFor platforms: [Platform], _ group: [WatchedImage]) -> Node? {
         let tasks = group.flatMap { tables.tasks(of: $0.service.id) }.filter { $0.desiredState <= .running }

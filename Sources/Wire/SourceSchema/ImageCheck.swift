@@ -32,6 +32,8 @@ public struct ImageCheck: Codable, Hashable, Sendable {
         /// Why `stack update` takes the service only if it is named: a clause.
         public var LeftOutBecause: String?
         public var Updating = false
+        /// What delays its update, such as "a restore". Only the stack's deployers get it.
+        public var WaitsFor: String?
         public var Error: String?
         /// The end of the running image's probation, while that lasts.
         public var WatchedUntil: String?

@@ -59,7 +59,9 @@ extension EngineAPI {
         }
         func findings() -> ImageCheck {
             var check = ImageCheck(images, for: rights, in: tables)
-            if let stack, rights.mayDeploy(stack) { check.describeUpdate(of: images, ofStack: stack, in: tables) }
+            if let stack, rights.mayDeploy(stack) {
+                check.describeUpdate(of: images, ofStack: stack, in: tables, now: cluster.now())
+            }
             return check
         }
         guard asks else { return findings() }

@@ -176,8 +176,9 @@ extension ProblemSurvey {
         return problem
     }
 
-    /// An updated image that runs, but does not listen where its predecessor did.
+    /// An updated image that runs, but does not listen where its predecessor did. The service's next change accepts that.
     private func deafImage(of service: Service) -> Problem? {
+        guard let since = service.imageUpdatedAt else { return nil }
         let (deaf, name) = (tables.deafTasks(of: service, now: now), service.spec.name)
         guard let first = deaf.first else { return nil }
         let isServed = tables.tasks(of: service.id, desiring: .running).contains { task in
@@ -186,12 +187,15 @@ extension ProblemSurvey {
         var problem = Problem(
             .updateFailed, isServed ? .warning : .failure, of: service,
             "The new image of \(name) does not listen at port \(first.ports.map { String($0) }.joined(separator: ", ")), "
-                + "where the former one did", since: service.imageUpdatedAt)
+                + "where the former one did", since: since)
         (problem.task, problem.remedies) = (first.task.id, [service.logRemedy])
+        if let open = first.task.measuredPorts, !open.isEmpty {
+            problem.details.append(.open("it listens at port \(open.map { String($0) }.joined(separator: ", "))"))
+        }
         problem.nameImageUpdate(of: service)
         if service.update?.state == .completed {
-            problem.remedies.append(
-                Docker.Remedy("If it no longer needs that port", "swarmctl", "service", "update", "--force", name))
+            let purpose = "If no client needs the former port, accept the change"
+            problem.remedies.append(Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", name))
         }
         return problem
     }

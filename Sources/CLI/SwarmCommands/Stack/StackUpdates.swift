@@ -27,10 +27,12 @@ struct StackUpdate: WaitingCommand {
         let names = try await begin(engine)
         if names.isEmpty { return Console.row("No service is left to update.") }
         Console.row("Updating \(names.joined(separator: ", "))")
-        var rows: [ImageCheck.Service]
+        var rows: [ImageCheck.Service] = []
         repeat {
+            let awaited = rows.compactMap(\.WaitsFor).first
             try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds))
             rows = try await engine.imageCheck(ofStack: stack, asks: false).Services.filter { names.contains($0.Name) }
+            if let next = rows.compactMap(\.WaitsFor).first, next != awaited { Console.row("Waiting for \(next)") }
         } while rows.contains(where: \.Updating)
         // A deployment may fail and yet leave the new image.
         let failed = try await engine.deployments(ofStack: stack).filter { !known.contains($0.ID) && $0.Cause != nil }

@@ -15,11 +15,20 @@ public enum ProbationLimits {
     static let steadyTime = Duration.seconds(3600)
     /// How long a server may take to listen again after its task was replaced.
     static let restartTime = Duration.seconds(60)
+    /// The ports from which the kernel chooses in a new network namespace.
+    static let ephemeralPorts: ClosedRange<UInt16> = 32_768...60_999
 }
 
 extension ServiceSpec {
     /// The full names of the services in its `depends_on`.
     public var dependencyNames: [String] { dependencyKeys.map { "\(stack ?? "")_\($0)" } }
+
+    /// The ports that a task can get by leaving the choice to the kernel.
+    fileprivate var ephemeralPorts: ClosedRange<UInt16> {
+        let text = task.container.sysctls["net.ipv4.ip_local_port_range"] ?? ""
+        let ends = text.split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }.sorted()
+        return ends.count == 2 ? ends[0]...ends[1] : ProbationLimits.ephemeralPorts
+    }
 }
 
 extension Service {
@@ -105,14 +114,19 @@ extension ClusterTables {
 
     private func isReachable(_ task: ClusterTask) -> Bool { task.nodeID.flatMap { nodes[$0] }?.status.state == .ready }
 
-    /// The tasks of an updated image that have run for so long, and lack ports of their predecessor.
+    /// The tasks that have run for so long, and lack ports of the former image. The service's image must be updated.
     public func deafTasks(of service: Service, for time: Duration = ProbationLimits.listenTimeout, now: Timestamp)
         -> [(task: ClusterTask, ports: [UInt16])]
     {
-        guard service.imageUpdatedAt != nil else { return [] }
-        return tasks(of: service.id, desiring: .running).sorted { $0.id < $1.id }.compactMap { task in
+        let all = tasks(of: service.id).sorted { $0.creationOrder < $1.creationOrder }
+        let replaced = all.filter { $0.spec.container.image != service.spec.task.container.image }
+        let version = replaced.map(\.serviceVersion).max() ?? 0
+        // Only the image's first tasks have the former image for their predecessor, and restarted ones do not.
+        let former = all.lazy.filter { $0.serviceVersion > version }.compactMap(\.predecessorPorts).first
+        let fixed = former?.ports.filter { port in replaced.count { $0.measuredPorts?.contains(port) == true } > 1 }
+        return all.filter { $0.desiredState == .running }.compactMap { task in
             guard task.serviceVersion == service.taskVersion, isReachable(task), now - task.status.stateSince >= time,
-                case let ports = task.lostPorts(of: service.spec), !ports.isEmpty
+                case let ports = task.lostPorts(of: former, fixed: fixed ?? [], service.spec), !ports.isEmpty
             else { return nil }
             return (task, ports)
         }
@@ -135,7 +149,7 @@ extension ClusterTables {
 
     /// How long the rollout of a service waits for a new task to become ready and to open its ports.
     func startTimeout(of task: ClusterTask, in service: Service) -> Duration {
-        guard service.imageUpdatedAt != nil, task.isCutOff(at: task.lostPorts(of: service.spec)),
+        guard service.imageUpdatedAt != nil, task.isCutOff(at: task.lostPorts(of: task.predecessorPorts, service.spec)),
             deployments(ofStack: service.spec.stack ?? "").contains(where: { deployment in
                 deployment.isOfImageUpdate && !deployment.isFinished
                     && deployment.changes.contains { $0.name == service.spec.name && $0.holds(for: service.spec) }
@@ -154,24 +168,27 @@ extension ClusterTask {
         !entryPorts(in: status.container).union(ports.map(\.targetPort)).isDisjoint(with: lost)
     }
 
-    /// The ports of its predecessor at which the running program does not listen.
-    fileprivate func lostPorts(of spec: ServiceSpec) -> [UInt16] {
-        guard let former = predecessorPorts, former.taskVersion < serviceVersion,
-            status.state == .starting || status.state == .running
+    /// The ports of a former version at which the running program does not listen.
+    ///
+    /// - Parameter fixed: ports that several tasks have had, which the kernel therefore did not choose.
+    fileprivate func lostPorts(of former: VersionPorts?, fixed: [UInt16] = [], _ spec: ServiceSpec) -> [UInt16] {
+        guard let former, former.taskVersion < serviceVersion, status.state == .starting || status.state == .running
         else { return [] }
+        // A restarted task may be slow to open a port at which its version has listened.
+        let proven = predecessorPorts.flatMap { $0.taskVersion == serviceVersion ? $0.ports : nil } ?? []
         let entry = entryPorts(in: status.container).union(ports.map(\.targetPort))
         // A node reports no ports of a task from which it keeps the clients, only the cause.
         if status.statedCause?.awaitsListener == true, measuredPorts ?? [] == [] {
             let isClosed =
                 status.causeSubject == TaskCause.nowhere
                 || [.loopback, .otherPort, .otherLocalPort].contains(status.statedCause?.listenerFault)
-            return isClosed ? former.ports.filter(entry.contains) : []
+            return isClosed ? former.ports.filter(entry.subtracting(proven).contains) : []
         }
-        guard let open = measuredPorts.map(Set.init)
-        else { return [] }
-        let lost = former.ports.filter { !open.contains($0) }
-        // A program that has opened other ports instead may choose them at random.
-        if open.isSubset(of: former.ports) { return lost }
-        return lost.filter(entry.union(ExposedPorts.ports(in: spec.labels[ExposedPorts.label])).contains)
+        guard let open = measuredPorts.map(Set.init) else { return [] }
+        let (lost, random) = (former.ports.filter { !open.contains($0) && !proven.contains($0) }, spec.ephemeralPorts)
+        // One port of the kernel's choice in place of another is no loss.
+        guard open.subtracting(former.ports).contains(where: random.contains) else { return lost }
+        let known = entry.union(fixed).union(ExposedPorts.ports(in: spec.labels[ExposedPorts.label]))
+        return lost.filter { known.contains($0) || !random.contains($0) }
     }
 }

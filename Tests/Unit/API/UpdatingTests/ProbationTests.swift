@@ -28,7 +28,14 @@ import Testing
 
     private var row: ImageCheck.Service? {
         let images = WatchedImage.all(in: world.tables) { $0.name == "shop_web" }
-        return ImageCheck(images, for: .administrator, in: world.tables).Services.first
+        var check = ImageCheck(images, for: .administrator, in: world.tables)
+        check.describeUpdate(of: images, ofStack: "shop", in: world.tables, now: world.now)
+        return check.Services.first
+    }
+
+    private var deafPorts: [[UInt16]] {
+        world.tables.service(named: "shop_web").map { world.tables.deafTasks(of: $0, now: world.now).map(\.ports) }
+            ?? []
     }
 
     private var kinds: [ImageNotice.Kind] { world.notices.map(\.kind) }
@@ -245,17 +252,77 @@ import Testing
             }
             if kind == .withStartPeriod { $0.labels[Readiness.Label.startPeriod.rawValue] = "10m" }
         }
-        func deafPorts() -> [[UInt16]] {
-            world.tables.service(named: "shop_web").map { world.tables.deafTasks(of: $0, now: world.now).map(\.ports) }
-                ?? []
-        }
         try update(["web": "deaf"], seconds: 110)
-        #expect(world.running("shop_web") == "deaf" && deafPorts().isEmpty, "\(world.story)")
+        #expect(world.running("shop_web") == "deaf" && deafPorts.isEmpty, "\(world.story)")
         try world.pass(seconds: 40)
         #expect(world.running("shop_web") == (kind == .published ? "one" : "deaf"))
-        #expect(deafPorts() == (kind == .published ? [] : [[80]]))
+        #expect(deafPorts == (kind == .published ? [] : [[80]]))
         try world.pass(seconds: 520)
         #expect(world.running("shop_web") == (kind == .exposed ? "deaf" : "one") && kinds == [.failed])
+    }
+
+    struct Move: Sendable {
+        var from: [UInt16]
+        var to: [UInt16]
+        var lost: [UInt16]
+        var replicas: UInt64 = 1
+        var range: String?
+    }
+
+    @Test(arguments: [
+        Move(from: [8000], to: [8080], lost: [8000]),
+        Move(from: [8000], to: [8000, 8080], lost: []),
+        Move(from: [41000], to: [43000], lost: []),
+        Move(from: [8000, 41000], to: [8080, 43000], lost: [8000]),
+        Move(from: [50051], to: [8080], lost: [50051]),
+        Move(from: [50051], to: [50052], lost: [50051], replicas: 2),
+        Move(from: [2000], to: [3000], lost: [], range: "1024\t65000"),
+        Move(from: [41000], to: [43000], lost: [41000], range: "50000 60000"),
+    ])
+    mutating func `A port that has moved is lost, unless the kernel may have chosen both`(move: Move) throws {
+        let network = try world.addNetwork()
+        (world.ports, world.keptPorts) = (move.from, move.to)
+        try add {
+            ($0.mode, $0.task.networks) = (.replicated(move.replicas), [.init(network: network)])
+            $0.task.container.sysctls["net.ipv4.ip_local_port_range"] = move.range
+        }
+        try update(["web": "deaf"], seconds: 360)
+        #expect(deafPorts.first ?? [] == move.lost && world.running("shop_web") == "deaf")
+        #expect(kinds == [move.lost.isEmpty ? .updated : .failed], "\(world.story)")
+    }
+
+    enum Interruption: CaseIterable {
+        case reboot, forcedUpdate, scaling
+    }
+
+    @Test(arguments: Interruption.allCases)
+    mutating func `New tasks of the same image do not hide a moved port from the verdict`(kind: Interruption) throws {
+        let network = try world.addNetwork()
+        (world.ports, world.keptPorts) = ([8000], [8080])
+        try add { $0.task.networks = [.init(network: network)] }
+        try update(["web": "deaf"], seconds: 30)
+        switch kind {
+        case .reboot: world.faults = ["shop_web": .containerLost]
+        case .forcedUpdate: try world.update("shop_web") { $0.task.forceUpdate += 1 }
+        case .scaling: try world.update("shop_web") { $0.mode = .replicated(2) }
+        }
+        try world.pass(seconds: 2)
+        world.faults = [:]
+        try world.pass(seconds: 300)
+        let summaries = world.notices.map(\.summary)
+        #expect(summaries.map { $0.contains("no longer listens at port 8000") } == [true], "\(world.story)")
+    }
+
+    @Test mutating func `An update says that it waits for another stack, and never for itself`() throws {
+        try world.add("api", image: "api:1", stack: "blog", schedule: nil) { $0.update.monitor = .seconds(60) }
+        try add { $0.update.monitor = .seconds(60) }
+        try world.pass(seconds: 10)
+        world.digests["reg.test/api:1"] = "two"
+        try world.request(["api"], stack: "blog")
+        try update(["web": "two"], seconds: 10)
+        #expect(row?.WaitsFor == "the update of another stack" && world.running("shop_web") == "one")
+        try world.pass(seconds: 60)
+        #expect(row?.Updating == true && row?.WaitsFor == nil && world.running("shop_web") == "two")
     }
 
     @Test mutating func `With a node of the former release, the update is announced at once`() throws {

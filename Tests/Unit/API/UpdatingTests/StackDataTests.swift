@@ -15,7 +15,7 @@ import Testing
     private var check: ImageCheck {
         let images = WatchedImage.all(in: world.tables) { $0.stack == "shop" }
         var check = ImageCheck(images, for: .administrator, in: world.tables)
-        check.describeUpdate(of: images, ofStack: "shop", in: world.tables)
+        check.describeUpdate(of: images, ofStack: "shop", in: world.tables, now: world.now)
         return check
     }
 

@@ -25,7 +25,7 @@ struct UpdateWorld {
     /// if it begins with `late`. With `deaf`, they do not open ``ports``.
     var digests: [String: String] = [:]
     var ports: [UInt16] = []
-    /// The ports that a `deaf` task still opens.
+    /// The ports that a `deaf` task opens instead.
     var keptPorts: [UInt16] = []
     /// The tasks of these services end with this cause two seconds after each start.
     var faults: [String: TaskCause] = [:]
@@ -121,10 +121,10 @@ struct UpdateWorld {
         try apply(changes.changes)
     }
 
-    mutating func request(_ names: [String], rights: Rights = .administrator) throws {
+    mutating func request(_ names: [String], stack: String = "shop", rights: Rights = .administrator) throws {
         var cluster = try #require(tables.cluster)
         let caller = Caller(author: Author(name: "ann"), rights: rights, origin: "local")
-        _ = try cluster.imageUpdates.request(names, ofStack: "shop", by: caller, in: tables, now: now)
+        _ = try cluster.imageUpdates.request(names, ofStack: stack, by: caller, in: tables, now: now)
         try apply([.update(.cluster(cluster), bySpec: false)])
     }
 
@@ -219,6 +219,7 @@ struct UpdateWorld {
             }
             if task.desiredState > .running {
                 status = TaskStatus(state: .shutdown, timestamp: now)
+                status.container = task.status.container
             } else if task.spec.container.image.contains("sha256:lost") {
                 status = TaskStatus(state: .rejected, timestamp: now, error: "cannot pull the image")
                 status.cause = .imageUnavailable
