@@ -33,6 +33,10 @@ def store(version: int, then: str = SERVE) -> str:
     return f"{check}; echo {version} >/data/format; {then}"
 
 
+def serve_at(port: int, script: str = SERVE) -> str:
+    return script.replace("httpd -f", f"httpd -f -p {port}")
+
+
 @needs_tools
 class UpdateCase(LabCase):
     @classmethod
@@ -342,7 +346,7 @@ class UpdatesWithData(UpdateCase):
 
 @slow
 class Probations(UpdateCase):
-    budget_seconds, at_once = 420, 4
+    budget_seconds, at_once = 420, 6
 
     def test_sound_image_is_announced_at_the_end(self) -> None:
         self.publish("one")
@@ -360,6 +364,34 @@ class Probations(UpdateCase):
         self.await_problem("does not listen at port 80", "service rollback")
         self.assertIn("no longer listens at port 80; the new image stays", self.await_notice()["Summary"])
         self.assertEqual(self.outdated()["RunningDigest"], newer)
+
+    def test_moved_port_is_a_problem_until_it_is_accepted(self) -> None:
+        self.publish("one", serve_at(8000))
+        self.release(ports=[])
+        self.publish("two", serve_at(8080, CRASH_ON_REQUEST))
+        self.update()
+        (first,) = self.tasks(f"{self.name}_web")
+        self.swarmctl("exec", first["ID"], "touch", "/crash", must_succeed=False)
+        self.await_problem("does not listen at port 8000", "it listens at port 8080", "service rollback")
+        self.assertIn("no longer listens at port 8000; the new image stays", self.await_notice()["Summary"])
+        accept = f"swarmctl service update --force {self.name}_web"
+        self.assertIn(accept, self.swarmctl("status", must_succeed=False).stdout)
+        self.swarmctl(*accept.split()[1:])
+        self.becomes(self.problems, "[]")
+
+    def test_port_of_the_kernels_choice_is_no_loss(self) -> None:
+        def ports() -> list[int]:
+            return self.tasks(f"{self.name}_web")[0]["Status"]["ContainerStatus"].get("ListeningPorts", [])
+
+        worker = "trap 'exit 0' TERM; nc -ll -e true & wait"
+        self.publish("one", worker)
+        self.release(ports=[])
+        wait_for("the random port", ports)
+        self.publish("two", worker)
+        self.update()
+        wait_for("the next random port", ports)
+        self.await_messages("image-updated", seconds=400)
+        self.assertEqual(self.problems(), "[]")
 
     def test_failing_route_names_the_update(self) -> None:
         self.publish("one")
@@ -414,6 +446,17 @@ class ClosedPorts(UpdateCase):
         self.await_messages("update-failed")
         self.assertEqual(self.outdated()["RunningDigest"], newer)
         self.swarmctl("stack", "cancel", self.name)
+
+    def test_update_says_that_it_waits_for_another_stack(self) -> None:
+        other = f"{self.name}-other"
+        self.publish("one")
+        self.release(deploy={"update_config": {"monitor": "10s"}}, ports=[])
+        self.swarmctl("stack", "deploy", "-c", "compose.yml", other)
+        self.publish("two")
+        self.spawn(self.command("swarmctl", "stack", "update", other, "web"))
+        wait_for("the other update", lambda: len(self.bed.get(f"/stacks/{other}/deployments")) > 1)
+        waits = [line for line in self.update().stdout.splitlines() if line.startswith("Waiting")]
+        self.assertEqual(waits, ["Waiting for the update of another stack"])
 
 
 @slow
