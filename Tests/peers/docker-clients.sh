@@ -10,11 +10,15 @@ keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 target=$PWD/.build/docker-clients
 work=$target.new
 
-# The matrix also uses the CLI 29, which only conda-forge has.
-if [ ! -e .build/docker-29 ] && command -v micromamba >/dev/null; then
-    micromamba create --yes --quiet --prefix "$PWD/.build/docker-29" --override-channels --channel conda-forge docker-cli=29.5.2 ||
-        rm -rf .build/docker-29
-fi
+from_conda() { # from_conda FOLDER PACKAGE...
+    local folder=$PWD/.build/$1
+    shift
+    [ ! -e "$folder" ] && command -v micromamba >/dev/null || return 0
+    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "$@" || rm -rf "$folder"
+}
+# Only conda-forge has these. The matrix uses the CLI 29, and the tests of `migrate compose` use Compose 5.
+from_conda docker-29 docker-cli=29.5.2
+from_conda compose-5 docker-compose=5.5.1
 
 [ ! -d "$target" ] || exit 0
 without_clients() {

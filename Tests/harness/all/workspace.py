@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 # The downloads of `make test-deps` and the results of `make old-releases`, in .build.
-DOWNLOADS = ("docker-clients", "docker-29", "databases", "xterm", "cgroup2/kernel", "release-archives")
+DOWNLOADS = ("docker-clients", "docker-29", "compose-5", "databases", "xterm", "cgroup2/kernel", "release-archives")
 
 
 def remove(*paths: Path) -> None:

@@ -40,7 +40,7 @@ LISTS = [
     # The package's Depends are computed from the programs, and this test spells them out.
     ("Tests/machines/package/dockerfile.sh", r"\"(libgcc-s1, .*)\"", BOTH),
     ("Tests/machines/package/package.sh", r"\bpackages\+?=(\S*)", BOTH),
-    ("Tests/peers/databases/fetch.py", r"^ +\"bookworm\": \"(.*)\"", ("bookworm",)),
+    ("Tests/peers/databases/fetch.py", r"^ +\"bookworm\": \"+([^\"]*)", ("bookworm",)),
     ("Tests/peers/databases/fetch.py", r"^ +\"trixie\": \"(.*)\"", ("trixie",)),
     ("Tests/peers/docker-clients.sh", r"^packages=\((.*)\)", ("trixie",)),
 ]

@@ -14,11 +14,12 @@ from pathlib import Path
 ARCHIVES = Path(__file__).resolve().parents[3] / ".build/databases"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PACKAGES = {
-    "bookworm": "postgresql-15 mariadb-server redis-server python3-django python3-psycopg2 python3-gunicorn",
+    "bookworm": """postgresql-15 mariadb-server redis-server nginx
+        python3-django python3-psycopg2 python3-gunicorn python3-pymysql""",
     "trixie": "postgresql-17 mariadb-server redis-server",
 }
 # The dependencies that are unpacked. LLVM, Z3 and Perl are large, and no test uses them.
-NEEDED = re.compile(r"lib(?!llvm|z3|.*perl)|zlib|postgresql|mariadb|redis|python3|tzdata")
+NEEDED = re.compile(r"lib(?!llvm|z3|.*perl)|zlib|postgresql|mariadb|redis|nginx|python3|tzdata")
 POSTGRES = """usr/lib/postgresql/*/bin/* usr/lib/postgresql/*/lib/plpgsql.so usr/lib/postgresql/*/lib/dict_snowball.so
     usr/share/postgresql/[0-9]* usr/share/zoneinfo/UTC"""
 MARIADB = """usr/sbin/mariadbd usr/bin/mariadb usr/bin/mariadb-install-db usr/bin/mariadb-upgrade usr/bin/mariadb-check
@@ -34,6 +35,7 @@ CONTENTS = {
     "redis-7": {"bookworm": REDIS},
     "redis-8": {"trixie": REDIS},
     "django": {"bookworm": "usr/bin/python3 usr/lib/python3* usr/share/zoneinfo/UTC usr/share/zoneinfo/*.*"},
+    "nginx": {"bookworm": "usr/sbin/nginx"},
 }
 # Each lab imports the archives again, so they omit the larger parts that no test uses.
 UNUSED = re.compile(r"django/contrib/|/setuptools/|\.(po|mo|gz)$")
@@ -104,7 +106,7 @@ def pack(archive: Path, contents: dict[Path, str]) -> None:
 def main() -> None:
     if all((ARCHIVES / f"{name}.tar").exists() for name in CONTENTS):
         return
-    print("getting PostgreSQL, MariaDB, Redis and Django from Debian 12 and 13", flush=True)
+    print("getting PostgreSQL, MariaDB, Redis, Django and nginx from Debian 12 and 13", flush=True)
     ARCHIVES.parent.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ARCHIVES.parent) as folder, ThreadPoolExecutor() as pool:
         work = Path(folder).resolve()

@@ -1,15 +1,19 @@
-"""Machines for the tests of `swarmctl migrate docker`: namespaces that each run Docker's daemon and swarmd."""
+"""Machines for the tests of `swarmctl migrate`: namespaces that each run Docker's daemon and swarmd."""
 import contextlib
 import os
+import shutil
+import signal
 import subprocess
+import tempfile
 import time
+import uuid
 
-CGROUP = "swarm-migration-test"
-WAIT_SECONDS = 300
+WAIT_SECONDS = int(os.environ.get("WAIT_SECONDS", 300))
 PREFIX = "10.66.77"
 # Both daemons use their default sockets, in a /run that the test sees too. Docker's swarm takes other ports.
 BOOT = """
 hostname "$1" && mount --make-rprivate / && mount --bind "$2/run" /run && ip link set lo up || exit
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id || exit
 if [ -d /etc/docker ]; then mount -t tmpfs tmpfs /etc/docker; fi
 until ip link show eth0 >/dev/null 2>&1; do sleep 0.1; done
 ip address add "$3/24" dev eth0 && ip link set eth0 up && ip route add default via "$4" || exit
@@ -36,6 +40,11 @@ def wait(what, condition):
     return result
 
 
+def expect(found, wanted, what):
+    if found != wanted:
+        raise AssertionError(f"{what}: {found!r:.2000} instead of {wanted!r:.2000}")
+
+
 def run(*command, status=0, **options):
     """Returns the output as bytes. `status` is the expected exit status, or None for any."""
     result = subprocess.run(command, capture_output=True, timeout=2 * WAIT_SECONDS, **options)
@@ -47,23 +56,52 @@ def run(*command, status=0, **options):
 
 class Machine:
     def __init__(self, number, folder):
-        self.name, self.address = f"m{number}", f"{PREFIX}.{number}"
+        self.name, self.address, self.mac = f"m{number}", f"{PREFIX}.{number}", f"02:00:00:00:00:{number:02x}"
         self.folder = f"{folder}/{self.name}"
-        os.makedirs(f"{self.folder}/run")
+        # Cgroups are shared by all runs on the host.
+        self.cgroup = f"/swarm-lab-{os.path.basename(folder)}-{self.name}"
         self.sockets = {"docker": f"{self.folder}/run/docker.sock", "swarmd": f"{self.folder}/run/swarm/swarm.sock"}
-        with open(f"{self.folder}/daemons.log", "w") as log:
+        self.process = None
+
+    def start(self):
+        os.makedirs(f"{self.folder}/run")
+        with open(f"{self.folder}/run/boot_id", "w") as file:
+            print(uuid.uuid4(), file=file)
+        with open(f"{self.folder}/daemons.log", "a") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c",
-                 BOOT, "sh", self.name, self.folder, self.address, f"{PREFIX}.254", f"/{CGROUP}/{self.name}"],
+                 BOOT, "sh", self.name, self.folder, self.address, f"{PREFIX}.254", self.cgroup],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         pid = str(self.process.pid)
         wait("the machine has a network of its own",
              lambda: os.readlink(f"/proc/{pid}/ns/net") != os.readlink("/proc/self/ns/net"))
-        child = wait("the machine has a first process", lambda: run("pgrep", "-P", pid, status=None))
-        with open(f"{self.folder}/pid", "wb") as file:
-            file.write(child)
-        run("ip", "link", "add", self.name, "type", "veth", "peer", "name", "eth0", "netns", pid)
+        self.pid = int(wait("the machine has a first process", lambda: run("pgrep", "-P", pid, status=None)))
+        with open(f"{self.folder}/pid", "w") as file:
+            print(self.pid, file=file)
+        run("ip", "link", "add", self.name, "type", "veth", "peer", "name", "eth0", "address", self.mac, "netns", pid)
         run("ip", "link", "set", self.name, "master", "lan", "up")
+
+    def await_daemons(self):
+        for side in self.sockets:
+            wait(f"{side} answers on {self.name}", lambda s=side: b"Server" in self.client(s, "version", status=None))
+
+    def stop(self):
+        """Kills both daemons, all containers, and the commands that run in the machine. The page cache is not lost."""
+        if self.process and self.process.poll() is None:
+            os.kill(self.pid, signal.SIGKILL)
+            self.process.wait()
+        run("ip", "link", "delete", self.name, status=None)
+        remove_cgroups(self.cgroup)
+        shutil.rmtree(f"{self.folder}/run", ignore_errors=True)
+
+    def reboot(self):
+        self.stop()
+        self.start()
+        self.await_daemons()
+
+    def inside(self, folder="/"):
+        """The words that run a command in the machine, where both daemons have their default sockets."""
+        return ["nsenter", f"--target={self.pid}", "--mount", "--net", "--uts", "--pid", "env", f"--chdir={folder}"]
 
     def client(self, side, *arguments, **options):
         """Runs Docker's client at the daemon of one side: `docker` or `swarmd`."""
@@ -80,23 +118,53 @@ class Machine:
 
 
 @contextlib.contextmanager
+def workspace(programs, in_memory=True):
+    """Yields a new folder, and keeps the clients from the settings of whoever runs the test."""
+    folder = tempfile.mkdtemp(prefix="migration.", dir="/var/tmp")
+    if in_memory:
+        run("mount", "-t", "tmpfs", "tmpfs", folder)
+    for name in [name for name in os.environ if name.startswith(("DOCKER_", "COMPOSE_", "XDG_", "SWARM_HOST"))]:
+        del os.environ[name]
+    os.environ["PATH"] = f"{os.path.abspath(programs)}:{os.environ['PATH']}:/usr/sbin:/sbin"
+    os.environ.update(HOME=folder, DOCKER_CONFIG=f"{folder}/client")
+    try:
+        yield folder
+    finally:
+        if in_memory:
+            run("umount", "--lazy", folder)
+        run("rm", "-rf", "--one-file-system", folder)
+
+
+@contextlib.contextmanager
+def running_machines(folder, count):
+    """Yields machines on one network, which are in no swarm. Call it in namespaces of its own."""
+    run("ip", "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
+    run("ip", "address", "add", f"{PREFIX}.254/24", "dev", "lan")
+    machines = [Machine(number, folder) for number in range(1, count + 1)]
+    try:
+        for machine in machines:
+            machine.start()
+        for machine in machines:
+            machine.await_daemons()
+        yield machines
+    except AssertionError:
+        subprocess.run(["tail", "-n", "15", *(f"{machine.folder}/daemons.log" for machine in machines)])
+        raise
+    finally:
+        for machine in machines:
+            machine.stop()
+        run("ip", "link", "delete", "lan")
+
+
+@contextlib.contextmanager
 def two_machines(folder):
-    """Yields a manager and a worker of both swarms. Call it in namespaces of its own."""
+    """Yields a manager and a worker of both swarms."""
     os.makedirs(f"{folder}/bin")
     with open(f"{folder}/bin/ssh", "w") as file:
         file.write(SSH)
     os.chmod(f"{folder}/bin/ssh", 0o755)
     os.environ["PATH"] = f"{folder}/bin:{os.environ['PATH']}"
-    run("ip", "link", "add", "lan", "up", "type", "bridge")
-    run("ip", "address", "add", f"{PREFIX}.254/24", "dev", "lan")
-    machines = []
-    try:
-        for number in (1, 2):
-            machines.append(Machine(number, folder))
-        for machine in machines:
-            for side in machine.sockets:
-                wait(f"{side} answers on {machine.name}",
-                     lambda m=machine, s=side: b"Server" in m.client(s, "version", status=None))
+    with running_machines(folder, 2) as machines:
         first, second = machines
         first.docker("swarm", "init", "--advertise-addr", f"{first.address}:2378", "--listen-addr", "0.0.0.0:2378",
                      "--data-path-port", "4790")
@@ -106,14 +174,9 @@ def two_machines(folder):
         token = first.client("swarmd", "swarm", "join-token", "-q", "worker").decode().strip()
         second.client("swarmd", "swarm", "join", "--token", token, f"{first.address}:2377")
         yield machines
-    finally:
-        for machine in machines:
-            machine.process.kill()
-            machine.process.wait()
-        remove_cgroups()
 
 
-def remove_cgroups():
+def remove_cgroups(cgroup):
     """Namespaces end with their processes, cgroups do not."""
     def is_removed(folder):
         with contextlib.suppress(OSError):
@@ -121,5 +184,5 @@ def remove_cgroups():
         return not os.path.exists(folder)
 
     for tree in ["", *os.listdir("/sys/fs/cgroup")]:
-        for folder, _, _ in os.walk(f"/sys/fs/cgroup/{tree}/{CGROUP}", topdown=False):
+        for folder, _, _ in os.walk(f"/sys/fs/cgroup/{tree}{cgroup}", topdown=False):
             wait(f"{folder} is removed", lambda f=folder: is_removed(f))

@@ -17,11 +17,10 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-from machines import run, two_machines, wait
+from machines import expect, run, two_machines, wait, workspace
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SHOP = os.path.join(HERE, "../../../.build/shop")
@@ -32,11 +31,6 @@ OPTION = {"swarmd": "--take-over", "docker": "--back"}
 LEDGER = ["ledger", "neighbour"]
 MARK = b"clear-text-of-the-secret"
 SECRET = b"\x00\xff\r\n" + MARK + bytes(range(256)) * 400
-
-
-def expect(found, wanted, what):
-    if found != wanted:
-        raise AssertionError(f"{what}: {found!r:.2000} instead of {wanted!r:.2000}")
 
 
 def migrate(*arguments, status=0, nodes=NODES):
@@ -339,32 +333,19 @@ def main(programs, *parts):
         print("skipped: the shop, whose images Tests/scenarios/shop/shop.sh builds")
         if not (parts := [part for part in parts if part != "shop"]):
             return
-    folder = tempfile.mkdtemp()
-    run("mount", "-t", "tmpfs", "tmpfs", folder)
-    for name in ("DOCKER_HOST", "SWARM_HOST"):
-        os.environ.pop(name, None)
-    os.environ["PATH"] = f"{os.path.abspath(programs)}:{os.environ['PATH']}:/usr/sbin:/sbin"
-    os.environ["DOCKER_CONFIG"] = f"{folder}/client"
-    try:
-        with two_machines(folder) as machines, tasks_on_failure(machines[0]):
-            if "shop" in parts:
-                shop(machines[0])
-                machines[0].docker("stack", "rm", "shop")
-                machines[0].swarmctl("stack", "rm", "shop")
-            if {"ledger", "kills"} & set(parts):
-                ledger = Ledger(machines, folder)
-                if "ledger" in parts:
-                    ledger.there_and_back()
-                    other_modes(machines)
-                if "kills" in parts:
-                    ledger.kills()
-                    ledger.overtaken()
-    except AssertionError:
-        subprocess.run(["tail", "-n", "15", f"{folder}/m1/daemons.log", f"{folder}/m2/daemons.log"])
-        raise
-    finally:
-        run("umount", "--lazy", folder)
-        os.rmdir(folder)
+    with workspace(programs) as folder, two_machines(folder) as machines, tasks_on_failure(machines[0]):
+        if "shop" in parts:
+            shop(machines[0])
+            machines[0].docker("stack", "rm", "shop")
+            machines[0].swarmctl("stack", "rm", "shop")
+        if {"ledger", "kills"} & set(parts):
+            ledger = Ledger(machines, folder)
+            if "ledger" in parts:
+                ledger.there_and_back()
+                other_modes(machines)
+            if "kills" in parts:
+                ledger.kills()
+                ledger.overtaken()
     print("passed")
 
 

@@ -50,3 +50,18 @@ ENV RELEASE=${VERSION}
 RUN [ "$RELEASE" != 1 ] || rm notes/migrations/0002_copy.py
 EXPOSE 8000
 CMD ["serve"]
+
+FROM base AS django
+ENTRYPOINT []
+RUN python3 -c 'import django.core.management.commands.migrate, django.core.wsgi, gunicorn.app.wsgiapp, pymysql'
+
+FROM base AS nginx
+ENTRYPOINT []
+RUN mkdir -p /var/lib/nginx /var/log/nginx
+STOPSIGNAL SIGQUIT
+EXPOSE 80
+CMD ["nginx", "-g", "daemon off;"]
+
+FROM base AS box
+ENTRYPOINT []
+CMD ["sh"]

@@ -1,0 +1,7 @@
+services:
+  web:
+    environment:
+      GREETING: ${GREETING:-welcome}
+    volumes: ["receipts:/receipts"]
+volumes:
+  receipts:
