@@ -98,6 +98,7 @@ public struct ComposeLoader: Sendable {
         plan.namedVariables = reader.diagnostics.namedVariables.union(reader.diagnostics.variablesInLines)
         plan.warnings += hintsOnStoredVariables(used: used, at: Place(file: files[0].name))
         if plan.name == folderName { plan.folder = namingFolder }
+        plan.projectFolder = namingFolder
         plan.nearMisses = try NearMissSearch(
             project.root, stack: plan.name, volumes: reader.volumes.mapValues { $0.name },
             budget: reader.diagnostics.budget

@@ -25,6 +25,8 @@ public struct StackPlan: Hashable, Sendable {
     public var nameSource = StackNameSource.argument
     /// The path of the files' folder if the stack has its name, whatever the name's source.
     public var folder: String?
+    /// That path, whatever the stack's name.
+    public var projectFolder: String?
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
     public var missingValues: [MissingValue] = []

@@ -40,6 +40,8 @@ package struct DeploymentPolicy: Sendable {
     /// Whether an external volume that no node has refuses the deployment.
     package var isStrict = false
     package var overrides = Overrides()
+    /// Whether the review names Compose projects on the daemon's machine: only for a user's own command.
+    package var looksForCompose = false
     private(set) var origin = Origin.user
 
     package init(resolution: ImageResolution, prunes: Bool) { (self.resolution, self.prunes) = (resolution, prunes) }

@@ -41,9 +41,9 @@ extension Agent {
     }
 
     /// - Parameter server: the name of the ``OutsideServer`` on the task's database; nil if none was found.
-    public mutating func onServerSearch(_ id: TaskID, server: String?, now: Instant, wallClock: Timestamp)
-        -> [Directive]
-    {
+    public mutating func onServerSearch(
+        _ id: TaskID, server: String?, advice: String = "", now: Instant, wallClock: Timestamp
+    ) -> [Directive] {
         guard var status = records[id]?.status, records[id]?.phase == .prepared else { return [] }
         guard let server else {
             records[id]?.serverSearch = .foundNone
@@ -53,7 +53,7 @@ extension Agent {
         }
         status.error =
             "waiting: \(server) serves the same database files, and two servers destroy them. Stop it first; the task "
-            + "then starts by itself"
+            + "then starts by itself\(advice)"
         status.statedCause = Cause(TaskCause.volumeHasWriter)
         return (status == records[id]?.status ? [] : move(id, to: .prepared, status))
             + [.searchServers(id, after: AgentLimits.serverSearchInterval)]

@@ -5,6 +5,7 @@ public struct OutsideServer<File: Hashable & Sendable>: Sendable {
     /// The ids of the containers that its cgroup names, outermost first.
     public let containers: [String]
     public var name = ""
+    public var isOfCompose = false
     public var workingFolder: File?
     public var writtenFiles: [File] = []
     private let isServer: Bool
@@ -19,6 +20,9 @@ public struct OutsideServer<File: Hashable & Sendable>: Sendable {
             if tasks.contains(id) || parent == "containers" && !plain.contains(id) { return nil }
         }
     }
+
+    /// The end of a message about the server.
+    public var advice: String { isOfCompose ? ". `swarmctl migrate compose` moves its project here with all data" : "" }
 
     /// Another program of a database's container counts only if it both works and writes in the data.
     public func serves(_ data: Set<File>) -> Bool {

@@ -646,11 +646,11 @@ public actor Worker {
     private func searchServers(of id: TaskID, after delay: Duration) async {
         if delay > .zero { try? await Clock.sleep(for: delay) }
         guard !isStopped, let record = agent[id], record.phase == .prepared else { return }
-        let (answers, feed) = AsyncStream.makeStream(of: String?.self)
+        let (answers, feed) = AsyncStream.makeStream(of: OutsideServer<FileIdentity>?.self)
         run { [runtime] in feed.yield(await runtime.server(of: record.task, among: runtime.outsideServers())) }
         run { if (try? await Clock.sleep(for: WorkerLimits.serverSearchTimeout)) != nil { feed.finish() } }
         let server = await answers.first { @Sendable _ in true } ?? nil
-        act { $0.onServerSearch(id, server: server, now: $1, wallClock: $2) }
+        act { $0.onServerSearch(id, server: server?.name, advice: server?.advice ?? "", now: $1, wallClock: $2) }
     }
 
     private func isRelieved(_ id: TaskID) -> Bool { agent.isRelieved(id) }

@@ -103,6 +103,7 @@ extension DeploymentReview {
 
     init(of survey: StackSurvey, folderRefusals: [String], isPreview: Bool, _ engine: EngineClient) async throws {
         let (plan, policy) = (survey.plan, survey.policy)
+        async let neighbors = engine.hintsOnCompose(for: survey)
         let renamings = try await VolumeRenaming.all(in: survey, engine)
         self.init(renamings: renamings)
         // A script that does not wait may create the folder next.
@@ -139,7 +140,7 @@ extension DeploymentReview {
                     "services \(conflict.successor) and \(conflict.formerName) both write to volume \(conflict.volume)")
             }
         }
-        notices += await SharedVolume.notices(for: plan, engine)
+        notices += await SharedVolume.notices(for: plan, engine) + neighbors
     }
 
     /// The anonymous volumes of a new service's predecessor, about which it waits for a choice; nil if there are none.

@@ -105,6 +105,7 @@ struct InitCommand: EngineCommand {
         }
         try await protections.confirm(engine)
         await check.run(engine, hasPeers: false)
+        if let hint = await engine.hintOnComposeProjects() { Console.error(hint) }
     }
 }
 

@@ -62,7 +62,7 @@ struct StackTarget: ParsableArguments {
     {
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: prune)
         policy.registry = await registry.limited(to: plan, engine).choice
-        (policy.isStrict, policy.overrides) = (files.strict, review.overrides)
+        (policy.isStrict, policy.overrides, policy.looksForCompose) = (files.strict, review.overrides, true)
         return policy
     }
 

@@ -38,10 +38,10 @@ public struct TaskShortfalls: Sendable {
         let outside = databases.isEmpty ? [] : await tasks.outsideServers()
         var shared = servers ?? []
         for task in databases {
-            guard let name = await tasks.server(of: task, among: outside) else { continue }
-            let reason = "\(name) serves the same files, and two servers destroy them"
-            shared.append(
-                .init(.secondServer, reason: reason, remedy: "Stop one, and check the data.", service: task.serviceID))
+            guard let server = await tasks.server(of: task, among: outside) else { continue }
+            let reason = "\(server.name) serves the same files, and two servers destroy them"
+            let remedy = "Stop one, and check the data\(server.advice)."
+            shared.append(.init(.secondServer, reason: reason, remedy: remedy, service: task.serviceID))
         }
         servers = shared
         var found: [Shortfall] = []

@@ -114,6 +114,18 @@ import Testing
         #expect(late.isEmpty)
     }
 
+    @Test mutating func theWaitForComposesServerNamesTheMigration() throws {
+        let database = task { $0.change { $0.isSoleServer = true } }
+        _ = assign([.task(database)])
+        _ = agent.onPrepared(database.id, .success(container), now: start, wallClock: clock)
+        var server = try #require(OutsideServer<Int>(program: "postgres", cgroups: "", tasks: [], plain: []))
+        #expect(server.advice.isEmpty)
+        server.isOfCompose = true
+        _ = agent.onServerSearch(
+            database.id, server: "container old", advice: server.advice, now: start, wallClock: clock)
+        #expect(agent[database.id]?.status.error.contains("by itself. `swarmctl migrate compose` moves") == true)
+    }
+
     @Test mutating func aDatabaseSearchesAgainAfterAnotherWait() {
         var database = task { $0.change { $0.isSoleServer = true } }
         run(database)
