@@ -65,7 +65,7 @@ class SecondServers(HostCase):
             lambda: self.sql(self.old, "create table orders as select 42"), "SELECT 1"
         )
 
-    def is_held_back(self, server: str, source: object = None) -> None:
+    def is_held_back(self, server: str, source: object = None) -> str:
         result = self.up("--timeout", "5s", source=source, must_succeed=False)
         self.assertNotEqual(result.status, 0)
         self.assertIn(
@@ -74,6 +74,7 @@ class SecondServers(HostCase):
         self.assertEqual(
             [task["Status"]["State"] for task in self.all_tasks()], ["ready"]
         )
+        return result.output
 
     def all_tasks(self) -> list[dict[str, Any]]:
         return list(self.bed.get("/tasks", filters={"service": [self.db]}))
@@ -88,8 +89,9 @@ class SecondServers(HostCase):
         )
 
     def test_a_task_waits_for_a_plain_container(self) -> None:
-        self.run_container()
-        self.is_held_back(f"container {self.old}")
+        self.run_container("--label", "com.docker.compose.project=shop")
+        said = self.is_held_back(f"container {self.old}")
+        self.assertIn("starts by itself. `swarmctl migrate compose`", said)
         self.swarmctl("stop", self.old)
         self.becomes(lambda: self.sql(f"{self.db}.1", "select * from orders"), "42")
 

@@ -1,0 +1,110 @@
+"""`init` and deployments name the Compose projects on their machine."""
+
+import socket
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from harness import IMAGE, LabCase, Result
+
+SLEEPER = {"image": IMAGE, "init": True, "command": "sleep 999", "deploy": {"update_config": {"monitor": "1s"}}}
+
+
+class ComposeNeighbors(LabCase):
+    """The daemon of n2, which is in no cluster, stands for Docker on the machine of n1."""
+
+    managers, workers, budget_seconds = 1, 1, 60
+    is_story = True
+    lab_options = ("--no-cluster",)
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.run_folder = self.folder / "run"
+        (self.run_folder / "swarm").mkdir(parents=True)
+        (self.run_folder / "swarm/swarm.sock").symlink_to(f"{self.lab.folder}/n1/swarm.sock")
+        (self.run_folder / "docker.sock").symlink_to(f"{self.lab.folder}/n2/swarm.sock")
+        (self.run_folder / "docker.pid").write_text("1")
+
+    def local(self, *words: object, **options: Any) -> Result:
+        """Runs swarmctl at the socket that has Docker's next to it."""
+        return self.execute(self.lab.swarmctl, "-H", f"unix://{self.run_folder}/swarm/swarm.sock", *words, **options)
+
+    def compose_up(self, *words: object, node: str = "n2") -> str:
+        labels = {"project": self.name, "service": "db", "project.working_dir": self.folder}
+        options = [f"--label=com.docker.compose.{key}={value}" for key, value in labels.items()]
+        name = f"{self.name}-db-1"
+        self.swarmctl("volume", "create", options[0], f"{self.name}_data", node=node)
+        mount = f"--volume={self.name}_data:/data"
+        self.swarmctl("run", "-d", "--init", "--name", name, mount, *options, *words, IMAGE, "sleep", 999, node=node)
+        return name
+
+    def file(self, *mounts: str, **keys: object) -> Path:
+        db = SLEEPER | {"volumes": ["data:/data", *mounts]} | keys
+        return self.write("compose.yml", {"services": {"db": db}, "volumes": {"data": {}}})
+
+    def up(self, *words: object, stack: str = "") -> Result:
+        return self.local("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name)
+
+    def test_init_names_the_projects_in_one_line(self) -> None:
+        self.compose_up()
+        said = self.local("init", "--no-check").stderr
+        lines = [line for line in said.splitlines() if "migrate compose" in line]
+        self.assertEqual(len(lines), 1)
+        self.assertIn(self.name, lines[0])
+
+    def test_a_deployment_names_dockers_project_before_its_first_change_and_goes_on(self) -> None:
+        self.write("files/note", "text")
+        old = self.compose_up("-p", f"{self.port}:80", "-v", f"{self.folder}/files:/files", "-v", "/cache")
+        file = self.file("./files:/files", ports=[f"{self.port}:80"])
+        hint = (
+            f"Compose project {self.name} runs under Docker: the stack does not get the data in the volume at /cache "
+            f"of {old}, volume {self.name}_data; {old} also writes to {self.folder}/files; {old} holds port "
+            f"{self.port}/tcp. To move the project here with its data, run `swarmctl migrate compose --take-over "
+            f"{self.name}`"
+        )
+        self.assertIn(hint, self.up("--dry-run").stderr)
+        self.assertIn(hint, self.local("stack", "diff", "--resolve-image=never", must_succeed=False).stderr)
+        self.assertIn(f"volume {self.name}_data", self.up("--dry-run", stack="other").stderr)
+        # At another socket, the client cannot tell that Docker is on the daemon's machine.
+        words = ("stack", "deploy", "--resolve-image=never", "-c", file)
+        self.assertNotIn("Compose project", self.swarmctl(*words, "--dry-run").output)
+        said = self.local(*words, stderr=subprocess.STDOUT).stdout
+        self.assertLess(said.index(hint), said.index("Creating"))
+        self.assertEqual(len(self.tasks(f"{self.name}_db")), 1)
+
+    def test_a_project_that_is_down_counts_until_the_stack_has_its_own_data(self) -> None:
+        old = self.compose_up()
+        self.file()
+        remedy = f"`docker compose up -d` and then `swarmctl migrate compose --take-over {self.name}`"
+        self.swarmctl("stop", old, node="n2")
+        self.assertIn(remedy, self.up("--dry-run").stderr)
+        self.swarmctl("rm", old, node="n2")
+        self.assertIn(remedy, self.up().stderr)
+        self.becomes(lambda: "Compose project" in self.up("--dry-run").output, False)
+
+    def test_a_project_of_the_own_daemon_is_named_but_not_to_a_deployer(self) -> None:
+        old = self.compose_up("-p", f"{self.port}:80", node="n1")
+        file = self.file(ports=[f"{self.port}:80"])
+        hint = f"runs on this node: {old} also writes to volume {self.name}_data; {old} holds port {self.port}/tcp"
+        words = ("stack", "deploy", "--resolve-image=never", "--detach", "-c", file)
+        self.assertIn(hint, self.swarmctl(*words, "--dry-run").stderr)
+        self.bed.enrol("ann", "--deploy", self.name)
+        self.file()
+        self.assertNotIn(old, self.execute(*self.command_of("ann", "swarmctl", *words, "--dry-run")).output)
+        self.file(ports=[f"{self.port}:80"])
+        self.assertIn(hint, self.swarmctl(*words).stderr)
+
+    def test_a_stopped_docker_is_not_woken_and_one_that_hangs_is_not_awaited(self) -> None:
+        self.file()
+        for name in ("docker.sock", "docker.pid"):
+            (self.run_folder / name).unlink()
+        with socket.socket(socket.AF_UNIX) as docker:
+            docker.bind(str(self.run_folder / "docker.sock"))
+            docker.listen()
+            docker.setblocking(False)
+            quiet = self.up("--dry-run").output
+            self.assertRaises(BlockingIOError, docker.accept)
+            (self.run_folder / "docker.pid").write_text("1")
+            self.assertEqual(self.up("--dry-run").output, quiet)
+            docker.accept()[0].close()
+        self.assertEqual(self.up("--dry-run").output, quiet)
