@@ -467,8 +467,8 @@ let shells: [Target] = [
     module(
         "DockerMigration",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "DockerSchema", "SwarmClient",
-            "StackClient", "SwarmCommands", argumentParser, asyncHTTPClient, nioCore,
+            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
+            "SwarmClient", "StackClient", "SwarmCommands", argumentParser, asyncHTTPClient, nioCore,
         ], for: .none),
     module(
         "RootCommand",

@@ -106,6 +106,13 @@ public struct ComposeLoader: Sendable {
         return plan
     }
 
+    /// The profiles of each service that has some, active or not, by its written key.
+    public func profiles(in files: [ComposeFile]) throws(ComposeError) -> [String: [String]] {
+        var loader = withProjectName(in: files)
+        loader.profiles = ["*"]
+        return try loader.project(files).diagnostics.profiles
+    }
+
     /// Merges and interpolates the files. They may be incomplete: an override may have no image, and a secret's file
     /// may be missing.
     ///

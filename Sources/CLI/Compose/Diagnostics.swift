@@ -105,6 +105,8 @@ struct Diagnostics {
     /// By service name; see ``StackPlan/interpretedLines``.
     var interpretedLines: [String: [InterpretedLine]] = [:]
     var missingValues: [MissingValue] = []
+    /// The profiles of each service that has some, by its written key.
+    var profiles: [String: [String]] = [:]
     var optionalFiles: Set<String> = []
     /// The variables that env files provide for interpolation.
     var fileVariables: Set<String> = []

@@ -8,8 +8,8 @@ import SwarmCommands
 
 package struct MigrateCommand: AsyncParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "migrate", abstract: "Move stacks from another orchestrator to this cluster",
-        subcommands: [MigrateDocker.self])
+        commandName: "migrate", abstract: "Move Compose projects or Docker Swarm's stacks to this cluster",
+        subcommands: [MigrateCompose.self, MigrateDocker.self])
 
     package init() {}
 }
@@ -99,20 +99,11 @@ struct MigrateDocker: EngineCommand {
 
     private func migration(_ engine: EngineClient) throws -> Migration {
         let environment = ProcessInfo.processInfo.environment
-        func dockerClient(_ address: String) throws -> EngineClient {
-            let certificates = try ClientCertificates.find(
-                authority: nil, certificate: nil, key: nil,
-                environment: environment.filter { $0.key.hasPrefix("DOCKER_") })
-            var client = try EngineClient(
-                host: address, certificates: certificates, environment: [:], remoteDaemon: MigrationSide.dockerAddress)
-            client.namesAPIVersion = false
-            return client
-        }
         guard !from.isEmpty else { throw CommandFailure("--from is empty") }
         let docker = MigrationSide(
-            manager: try dockerClient(from), isDocker: true,
+            manager: try MigrationSide.dockerClient(from), isDocker: true,
             nodes: dockerNodes ?? nodes.flatMap { $0.hasPrefix(SSHDestination.scheme) ? $0 : nil },
-            connect: dockerClient)
+            connect: MigrationSide.dockerClient)
         let here = MigrationSide(manager: engine, isDocker: false, nodes: nodes) { [connection] address in
             var options = connection
             (options.host, options.contextName) = (address, nil)
@@ -137,11 +128,7 @@ struct MigrateDocker: EngineCommand {
             $0.record.swarm == sides.docker.id
         }
         let moved = Set(journals.flatMap(\.record.stacks))
-        let named = journals.filter { $0.record.stacks.contains(where: stacks.contains) }
-        for journal in named where (takeOver || back) && !journal.record.stacks.allSatisfy(stacks.contains) {
-            throw CommandFailure(
-                "these stacks move together: \(journal.record.stacks.joined(separator: " ")). Name all of them")
-        }
+        let named = takeOver || back ? try journals.naming(stacks) : []
         let interruption = await CommandInterruption {
             "interrupted. Repeat the command to finish it; --dry-run shows how far it has come"
         }

@@ -57,12 +57,12 @@ extension Migration {
         Console.line("Copied network \(network.Name)")
     }
 
-    private func copy(_ image: ObjectPlan.Image, to target: EngineClient) async throws {
+    func copy(_ image: ObjectPlan.Image, to target: EngineClient) async throws {
         do {
             let progress: HTTPClientResponse.Body
             if let source = image.source {
                 // Without a tag, Docker would save all tags of the repository.
-                let query = EngineClient.pullQuery(of: image.name).map(\.1).joined(separator: ":")
+                let query = image.id ?? EngineClient.pullQuery(of: image.name).map(\.1).joined(separator: ":")
                 let archive = try await docker.engine(source).stream("GET", ["images", "get"], [("names", query)])
                 progress = try await target.stream(
                     "POST", ["images", "load"], headers: [("Content-Type", "application/x-tar")],

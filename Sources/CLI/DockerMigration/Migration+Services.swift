@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import StackClient
 import SwarmClient
@@ -10,6 +11,10 @@ extension Migration {
     /// Stops the services with data last, so that the others can finish their writes.
     func stopOnDocker(_ journal: inout MigrationJournal) async throws {
         let record = journal.record
+        if let compose = record.compose {
+            try await stop(compose, &journal)
+            return try await awaitRelease(of: record.copies.map { ($0.place.docker, $0.dockerName) }, on: docker)
+        }
         let existing = Set(try await docker.manager.get(["services"], as: [Docker.Service].self).map(\.ID))
         let entries = record.services.filter { !$0.isFinished && existing.contains($0.id) }
         for wave in [entries.filter(\.homes.isEmpty), entries.filter { !$0.homes.isEmpty }] where !wave.isEmpty {
@@ -20,8 +25,11 @@ extension Migration {
         try await awaitRelease(of: record.volumes.map { ($0.place.docker, $0.dockerName) }, on: docker)
     }
 
-    func removeHere(_ services: [Docker.Service], _ journal: inout MigrationJournal) async throws {
+    func removeHere(_ journal: inout MigrationJournal) async throws {
         let record = journal.record
+        try await cancelDeployments(of: record)
+        let services = try await here.manager.get(["services"], as: [Docker.Service].self)
+            .filter { record.stacks.contains($0.migrationStack) }
         let keepers = Set(record.services.filter { !$0.homes.isEmpty }.map(\.name))
         for wave in [services.filter { !keepers.contains($0.name) }, services.filter { keepers.contains($0.name) }] {
             try await journal.confirm(here.manager)
@@ -29,11 +37,17 @@ extension Migration {
             try await awaitEnd(of: Set(wave.map(\.ID)), on: here)
         }
         try await awaitRemoved(record.services)
-        try await awaitRelease(of: record.volumes.map { ($0.place.here, $0.name) }, on: here)
+        try await awaitRelease(of: record.copies.map { ($0.place.here, $0.name) }, on: here)
+    }
+
+    /// The managers continue the deployment of a killed command, and would create the services again.
+    func cancelDeployments(of record: MigrationRecord) async throws {
+        let removal = StackRemoval(of: record.stacks, Waiting(), here.manager)
+        for stack in record.stacks { try await removal.cancelDeployments(of: stack) }
     }
 
     /// Waits for the tasks of services that an interrupted command has removed here.
-    private func awaitRemoved(_ services: [MigrationRecord.Service]) async throws {
+    func awaitRemoved(_ services: [MigrationRecord.Service]) async throws {
         let names = Set(services.map(\.name))
         try await wait.until("tasks have not stopped here") {
             try await runningContainers(here)
@@ -126,26 +140,33 @@ extension Migration {
             started[created.ID] = entry
         }
         let moment = try await awaitStart(of: started, on: here)
-        for (id, entry) in started.sorted(by: { $0.key < $1.key }) where !entry.homes.isEmpty {
-            // Tasks stay when their constraints are relaxed, and from now on they stay with their volumes.
-            try await here.manager.changeService(try await here.manager.get(["services", id])) { service in
-                var spec = service.Spec
-                let constraints = spec.TaskTemplate?.Placement?.Constraints ?? []
-                // The translation turns the user's own constraints on IDs into ones on host names.
-                let kept = constraints.filter { text in
-                    !sides.here.nodes.contains { text.hasPrefix("node.id") && text.hasSuffix($0.ID) }
-                }
-                guard kept != constraints else { return }
-                spec.TaskTemplate?.Placement?.Constraints = kept
-                try await here.manager.send(
-                    "POST", ["services", id, "update"], [("version", String(service.Version.Index))], spec)
-            }
+        try await unpin(started.filter { !$0.value.homes.isEmpty }.keys.sorted()) { text in
+            // The translation turns the user's own constraints on IDs into ones on host names.
+            sides.here.nodes.contains { text.hasPrefix("node.id") && text.hasSuffix($0.ID) }
         }
         return moment
     }
 
+    /// Tasks stay when their constraints are relaxed, and from now on they stay with their volumes.
+    func unpin(_ services: [String], where isPin: (String) -> Bool) async throws {
+        for id in services {
+            try await here.manager.changeService(try await here.manager.get(["services", id])) { service in
+                var spec = service.Spec
+                let constraints = spec.TaskTemplate?.Placement?.Constraints ?? []
+                let kept = constraints.filter { !isPin($0) }
+                guard kept != constraints else { return }
+                spec.TaskTemplate?.Placement?.Constraints = kept
+                // The label repeats the constraints of its group.
+                if isOfCompose { spec.Labels?[SharingGroup.label] = nil }
+                try await here.manager.send(
+                    "POST", ["services", id, "update"], [("version", String(service.Version.Index))], spec)
+            }
+        }
+    }
+
     /// - Returns: the moment at which all tasks ran.
     func startOnDocker(_ journal: inout MigrationJournal) async throws -> ContinuousClock.Instant {
+        if let compose = journal.record.compose { return try await start(compose, &journal) }
         let nodes = try await docker.manager.get(["nodes"], as: [Docker.Node].self)
         let existing = try await docker.manager.get(["services"], as: [Docker.Service].self)
         var started: [String: MigrationRecord.Service] = [:]

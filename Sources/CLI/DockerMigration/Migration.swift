@@ -1,10 +1,11 @@
 import DockerSchema
+import Glibc
 import Primitives
 import StackClient
 import SwarmClient
 import SwarmCommands
 
-/// Carries out a migration from Docker Swarm. The plans decide; this type does the I/O, in the journal's order.
+/// Carries out a migration from Docker Swarm or Compose. The plans decide; this type does the I/O, in the journal's order.
 struct Migration {
     let docker: MigrationSide
     let here: MigrationSide
@@ -15,6 +16,8 @@ struct Migration {
     var usesExisting = false
     var splitsNetworks = false
     var acceptsLosses = false
+    /// Whether `docker` is the daemon of Compose's projects on this machine, which need not be in a swarm.
+    var isOfCompose = false
 
     /// - Parameter images: whether to look up the services' images on all nodes.
     func read(images: Bool = true) async throws -> SpecTranslation {
@@ -25,7 +28,8 @@ struct Migration {
 
     func removeLeftovers() async throws {
         let filter = try EngineClient.filters([("label", MigrationHelpers.label)])
-        for service in try await docker.manager.get(["services"], filter, as: [Docker.Service].self) {
+        for service in isOfCompose ? [] : try await docker.manager.get(["services"], filter, as: [Docker.Service].self)
+        {
             try await docker.manager.removeIfPresent(["services", service.ID])
         }
         for engine in docker.reachedEngines + here.reachedEngines {
@@ -101,13 +105,18 @@ struct Migration {
             throw CommandFailure(journal.phase.advice(journal.record.stacks))
         }
         guard phase != .moved else { return Console.line("\(names) has already moved to this cluster") }
-        let outdated = phase == .stopping ? TakeOverPlan.outdatedServices(of: journal.record, sides) : []
+        let outdated =
+            phase != .stopping
+            ? []
+            : journal.record.compose?.outdatedContainers(sides.docker)
+                ?? TakeOverPlan.outdatedServices(of: journal.record, sides)
         guard outdated.isEmpty else {
             throw CommandFailure(
-                "these services have changed on Docker since the take-over began: \(outdated.joined(separator: ", ")). "
-                    + "Run `--back \(names)`, and begin again")
+                "these services have changed \(journal.record.sourceTitle) since the take-over began: "
+                    + "\(outdated.joined(separator: ", ")). Run `--back \(names)`, and begin again")
         }
-        try await advising(journal) { journal in
+        try await advising(journal, returnsUnused: isOfCompose && isNew) { journal in
+            let stacks = try await composeStacks(of: journal.record, sides)
             try await journal.enter(phase, here.manager)
             try await removeLeftovers()
             let start = ContinuousClock.now
@@ -117,14 +126,14 @@ struct Migration {
                         volume.name, owner: journal.id)
                 }
             }
-            Console.line("Stopping \(names) on Docker")
+            Console.line("Stopping \(names) \(journal.record.sourceTitle)")
             try await stopOnDocker(&journal)
             if phase == .stopping {
                 try await copyVolumesHere(&journal, sides)
                 try await journal.enter(.starting, here.manager)
             }
             Console.line("Starting \(names) here")
-            let end = try await startHere(&journal)
+            let end = isOfCompose ? try await deploy(stacks, &journal, sides) : try await startHere(&journal)
             await removeEmptyImages()
             try await journal.enter(.moved, here.manager)
             let time = isNew ? ", \(Humanize.seconds(end - start)) after the stop" : ""
@@ -133,16 +142,20 @@ struct Migration {
     }
 
     private func copyVolumesHere(_ journal: inout MigrationJournal, _ sides: SpecTranslation) async throws {
-        for volume in journal.record.volumes {
+        for volume in journal.record.copies {
             try await journal.confirm(here.manager)
             let target = MigrationHelpers(engine: try here.engine(volume.place.here))
             try await target.createAnew(volume.name, labels: volume.labels, owner: journal.id)
             let bytes = try await MigrationHelpers(engine: try docker.engine(volume.place.docker))
-                .copy(volume.dockerName, to: target, as: volume.name)
+                .copy(volume.dockerName, to: target, as: volume.name, expecting: volume.bytes)
             Console.line(
                 "Copied volume \(volume.name) to \(sides.here.hostname(volume.place.here)) (\(Humanize.size(bytes)))")
         }
+        syncCopies()
     }
+
+    /// The next phase trusts the copies, so they have to survive a power cut.
+    private func syncCopies() { if isOfCompose { sync() } }
 
     // MARK: Returning
 
@@ -175,14 +188,14 @@ struct Migration {
                 start = try await returnVolumes(&journal, sides)
             } else if journal.phase == .stopping {
                 // A node that is out of reach must not keep Docker's services down. Its partial copy then stays.
-                for volume in record.volumes {
+                for volume in record.copies {
                     _ = try? await MigrationHelpers(engine: try here.engine(volume.place.here))
                         .removeOwn(volume.name, owner: journal.id)
                 }
             }
             let isCopied = journal.phase != .stopping
             try await journal.enter(.restarting, here.manager)
-            Console.line("Starting \(names) on Docker")
+            Console.line("Starting \(names) \(record.sourceTitle)")
             let end = try await startOnDocker(&journal)
             for engine in docker.reachedEngines {
                 try await MigrationHelpers(engine: engine).releaseHeldVolumes(owner: journal.id)
@@ -190,9 +203,10 @@ struct Migration {
             await removeEmptyImages()
             try await here.manager.removeIfPresent(["configs", journal.id])
             Console.line(
-                "\(names) runs on Docker" + (wasRunning ? ", \(Humanize.seconds(end - start)) after the stop" : ""))
+                "\(names) runs \(record.sourceTitle)"
+                    + (wasRunning ? ", \(Humanize.seconds(end - start)) after the stop" : ""))
             let left = Set(
-                record.volumes.filter { sides.here.machines[$0.place.here]?.volume($0.name) != nil }.map(\.name))
+                record.copies.filter { sides.here.machines[$0.place.here]?.volume($0.name) != nil }.map(\.name))
             guard isCopied, !left.isEmpty else { return }
             Console.error(
                 "NOTE: these volumes stay here. Remove them before the next take-over: "
@@ -206,7 +220,7 @@ struct Migration {
     ) async throws -> ContinuousClock.Instant {
         let record = journal.record
         var images: [String: String] = [:]
-        for node in Set(record.volumes.map(\.place.docker)).sorted() {
+        for node in Set(record.copies.map(\.place.docker)).sorted() {
             guard let image = try await shellImage(on: node, sides.docker) else {
                 throw Self.lacksShell("node \(sides.docker.hostname(node))")
             }
@@ -215,7 +229,7 @@ struct Migration {
         // A deployment to Docker may have started its services again.
         try await stopOnDocker(&journal)
         if journal.phase != .returning {
-            for volume in record.volumes
+            for volume in record.copies
             where sides.docker.machines[volume.place.docker]?.volume(volume.dockerName) != nil {
                 try await journal.confirm(here.manager)
                 let (node, name) = (
@@ -226,13 +240,13 @@ struct Migration {
                 Console.line(
                     "Kept Docker's former data on \(sides.docker.hostname(volume.place.docker)) as volume \(name)")
             }
+            syncCopies()
             try await journal.enter(.returning, here.manager)
         }
         let start = ContinuousClock.now
         Console.line("Stopping \(record.stacks.joined(separator: " ")) here")
-        let services = try await here.manager.get(["services"], as: [Docker.Service].self)
-        try await removeHere(services.filter { record.stacks.contains($0.migrationStack) }, &journal)
-        for volume in record.volumes {
+        try await removeHere(&journal)
+        for volume in record.copies {
             try await journal.confirm(here.manager)
             let target = MigrationHelpers(engine: try docker.engine(volume.place.docker))
             try await target.empty(volume.dockerName, image: images[volume.place.docker] ?? "", within: wait.limit)
@@ -242,11 +256,16 @@ struct Migration {
                 "Copied volume \(volume.dockerName) to Docker on \(sides.docker.hostname(volume.place.docker)) (\(Humanize.size(bytes)))"
             )
         }
+        syncCopies()
         return start
     }
 
     /// Adds the journal's state, and the ways on, to any failure of the steps.
-    private func advising(_ journal: MigrationJournal, _ steps: (inout MigrationJournal) async throws -> Void)
+    ///
+    /// - Parameter returnsUnused: whether a failure before the first task's start undoes the take-over.
+    private func advising(
+        _ journal: MigrationJournal, returnsUnused: Bool = false, _ steps: (inout MigrationJournal) async throws -> Void
+    )
         async throws
     {
         var journal = journal
@@ -254,7 +273,14 @@ struct Migration {
             try await steps(&journal)
         } catch {
             var failure = error as? CommandFailure ?? CommandFailure(ofConnection: error) ?? CommandFailure("\(error)")
-            if !failure.isOvertaken { failure.message += "\nNow " + journal.phase.advice(journal.record.stacks) }
+            if failure.isOvertaken { throw failure }
+            do {
+                let isUndone = returnsUnused ? try await giveBackUnused(&journal) : false
+                failure.message +=
+                    isUndone
+                    ? "\nThe take-over was undone, because no task had started"
+                    : "\nNow " + journal.phase.advice(journal.record.stacks)
+            } catch { failure.message += "\nThe return has failed too: " + CommandFailure.text(of: error) }
             throw failure
         }
     }

@@ -27,6 +27,8 @@ struct MigrationCluster {
     /// By node ID. A node whose daemon was not reached has an entry in `faults` instead.
     var machines: [String: Machine] = [:]
     var faults: [String: String] = [:]
+    /// The containers of Compose's projects, sorted by project, service and number.
+    var projectContainers: [Docker.Container] = []
 
     var services: [Docker.Service] { objects.services.sorted { $0.name < $1.name } }
 
@@ -76,10 +78,10 @@ struct MigrationCluster {
 
     /// Returns a line for each network or volume that ties one of the stacks to a stack outside of them.
     func ties(of stacks: Set<String>, ignoring ignored: Set<String> = []) -> [StackTie] {
-        let present = services.filter { !ignored.contains($0.migrationStack) }
-        let uses = present.map {
-            (stack: $0.migrationStack, networks: overlays(of: $0), volumes: volumeNames(of: $0))
-        }
+        var uses = services.map { (stack: $0.migrationStack, networks: overlays(of: $0), volumes: volumeNames(of: $0)) }
+        let running = Set(projectContainers.filter(\.State.Running).map(\.project))
+        uses += projectContainers.filter { running.contains($0.project) }.map { ($0.project, $0.networks, $0.volumes) }
+        uses.removeAll { ignored.contains($0.stack) }
         var found: Set<StackTie> = []
         for own in uses where stacks.contains(own.stack) {
             for other in uses where !stacks.contains(other.stack) {
@@ -96,7 +98,7 @@ struct MigrationCluster {
 
     /// Returns the sets of several stacks that networks or volumes connect, directly or through other stacks.
     func groups(ignoring ignored: Set<String>) -> [[String]] {
-        var left = Set(services.map(\.migrationStack)).subtracting(ignored)
+        var left = Set(services.map(\.migrationStack) + projectContainers.map(\.project)).subtracting(ignored)
         var groups: [[String]] = []
         while let first = left.min() {
             var group: Set = [first]
@@ -148,6 +150,21 @@ extension Docker.ServiceSpec {
 extension Docker.Volume {
     /// Whether the data is in the daemon's own folder, as opposed to a share, a device or a plugin.
     var isOwnFolder: Bool { Driver == "local" && (Options ?? [:]).isEmpty }
+}
+
+extension Docker.Image {
+    /// With containerd's store, Docker's IDs are digests of manifests, which differ from the IDs here.
+    func hasSameFiles(as other: Docker.Image) -> Bool {
+        Id == other.Id || RootFS.Layers == other.RootFS.Layers && Created.prefix(19) == other.Created.prefix(19)
+    }
+
+    /// Builds of one Dockerfile may differ only in their settings.
+    func isAlike(_ other: Docker.Image) -> Bool {
+        func settings(_ config: Docker.ImageConfig) -> [[String]] {
+            [config.Env, config.Entrypoint, config.Cmd, [config.User ?? "", config.WorkingDir ?? ""]].map { $0 ?? [] }
+        }
+        return Id == other.Id || hasSameFiles(as: other) && settings(Config) == settings(other.Config)
+    }
 }
 
 extension Docker.ContainerSummary {

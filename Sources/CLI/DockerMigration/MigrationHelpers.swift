@@ -121,7 +121,9 @@ struct MigrationHelpers {
     /// Streams a volume into an empty one, with the owner and mode of its root folder.
     ///
     /// - Returns: the archive's size in bytes.
-    func copy(_ volume: String, to other: MigrationHelpers, as name: String) async throws -> Int64 {
+    func copy(_ volume: String, to other: MigrationHelpers, as name: String, expecting size: Int64? = nil) async throws
+        -> Int64
+    {
         try await require(volume)
         try await addEmptyImage()
         try await other.addEmptyImage()
@@ -130,7 +132,10 @@ struct MigrationHelpers {
         let archive = try await engine.stream("GET", ["containers", source, "archive"], [("path", Self.mountPoint)])
         let survey = ArchiveSurvey()
         let checked = archive.map { piece in
-            try survey.add(piece)
+            if let bytes = try survey.add(piece) {
+                let total = size.map { " of " + Humanize.size(max($0, bytes)) } ?? ""
+                Console.error("Copying volume \(volume): \(Humanize.size(bytes))\(total)")
+            }
             return piece
         }
         let answer = try await other.engine.stream(
@@ -201,12 +206,16 @@ struct MigrationHelpers {
 
 /// Follows a tar archive that passes through, to tell whether it was complete.
 private final class ArchiveSurvey: Sendable {
-    private let state = Mutex((reader: TarReader(), bytes: Int64(0)))
+    private let state = Mutex((reader: TarReader(), bytes: Int64(0), reportedAt: ContinuousClock.now))
 
-    func add(_ piece: ByteBuffer) throws {
+    /// - Returns: the bytes so far, if a line of progress is due.
+    func add(_ piece: ByteBuffer) throws -> Int64? {
         try state.withLock { state in
             _ = try state.reader.add(piece)
             state.bytes += Int64(piece.readableBytes)
+            guard .now - state.reportedAt >= MigrationLimits.progressInterval else { return nil }
+            state.reportedAt = .now
+            return state.bytes
         }
     }
 

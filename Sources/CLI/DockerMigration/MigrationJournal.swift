@@ -80,3 +80,15 @@ struct MigrationJournal {
         return failure
     }
 }
+
+extension [MigrationJournal] {
+    /// - Throws: ``CommandFailure`` if only some of a journal's stacks are named.
+    func naming(_ stacks: [String]) throws -> Self {
+        let named = filter { $0.record.stacks.contains(where: stacks.contains) }
+        for journal in named where !journal.record.stacks.allSatisfy(stacks.contains) {
+            throw CommandFailure(
+                "these stacks move together: \(journal.record.stacks.joined(separator: " ")). Name all of them")
+        }
+        return named
+    }
+}

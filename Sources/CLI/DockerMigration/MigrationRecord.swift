@@ -16,6 +16,8 @@ struct MigrationRecord: Codable, Hashable {
         /// Differs from `dockerName` for an anonymous volume.
         var name: String
         var labels: [String: String] = [:]
+        /// Its size when the take-over began, if that is known.
+        var bytes: Int64?
     }
 
     /// An anonymous volume, which Docker would delete together with its task.
@@ -63,6 +65,12 @@ struct MigrationRecord: Codable, Hashable {
     var services: [Service] = []
     var volumes: [Volume] = []
     var heldVolumes: [HeldVolume] = []
+    /// Set if the stacks are Compose's projects. `swarm` is then no swarm's ID, so `migrate docker` skips the record.
+    var compose: ComposeRecord?
+
+    /// The volumes that are copied. Both sides share a named volume of a project on this cluster's own daemon.
+    var copies: [Volume] { volumes.filter { compose?.isOwnDaemon != true || $0.name != $0.dockerName } }
+    var sourceTitle: String { compose?.isOwnDaemon == true ? "under Compose" : "on Docker" }
 }
 
 /// How far a migration has come. The journal enters a phase before its first step, and each step can be repeated.

@@ -32,9 +32,13 @@ struct MigrationReport {
             ),
             ("Differences", objects.notes + plan.notes), ("Obstacles", obstacles),
         ]
-        let shown = sections.filter { !$0.lines.isEmpty }.map { $0.title + ":" + $0.lines.map { "\n  " + $0 }.joined() }
+        let shown = Self.paragraphs(sections)
         text = shown.isEmpty ? "Docker has nothing to copy" : shown.joined(separator: "\n\n")
         isRefused = !obstacles.isEmpty
+    }
+
+    static func paragraphs(_ sections: [(title: String, lines: [String])]) -> [String] {
+        sections.filter { !$0.lines.isEmpty }.map { $0.title + ":" + $0.lines.map { "\n  " + $0 }.joined() }
     }
 }
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import FoundationEssentials
 import StackClient
 import SwarmClient
 import SwarmCommands
@@ -24,6 +25,16 @@ final class MigrationSide {
         self.connect = connect
     }
 
+    static func dockerClient(_ address: String) throws -> EngineClient {
+        let certificates = try ClientCertificates.find(
+            authority: nil, certificate: nil, key: nil,
+            environment: ProcessInfo.processInfo.environment.filter { $0.key.hasPrefix("DOCKER_") })
+        var client = try EngineClient(
+            host: address, certificates: certificates, environment: [:], remoteDaemon: dockerAddress)
+        client.namesAPIVersion = false
+        return client
+    }
+
     var title: String { isDocker ? "on Docker" : "here" }
     var reachedEngines: [EngineClient] { engines.sorted { $0.key < $1.key }.map(\.value) }
 
@@ -33,17 +44,20 @@ final class MigrationSide {
         throw CommandFailure("node \(node) is needed \(title), but \(faults[node] ?? "it is no longer a member")")
     }
 
-    /// Fails unless the manager is one, and of the expected product: DOCKER_HOST makes it easy to swap the two.
-    func check() async throws {
-        let version: Docker.VersionInfo
+    /// - Parameter role: the daemon that `--from` names, for the advice after a failure.
+    func isSwarmd(role: String = "manager") async throws -> Bool {
         do {
             let answer = try await manager.answer("GET", ["version"], within: MigrationLimits.answerSeconds)
-            version = try await manager.decoded(answer, as: Docker.VersionInfo.self)
+            return try await manager.decoded(answer, as: Docker.VersionInfo.self).Platform.Name == "Swarm"
         } catch var failure as CommandFailure where isDocker {
-            failure.message = Self.naming(docker: failure.message) + "\nName Docker's manager with --from"
+            failure.message = Self.naming(docker: failure.message) + "\nName Docker's \(role) with --from"
             throw failure
         }
-        guard (version.Platform.Name != "Swarm") == isDocker else {
+    }
+
+    /// Fails unless the manager is one, and of the expected product: DOCKER_HOST makes it easy to swap the two.
+    func check() async throws {
+        guard try await isSwarmd() != isDocker else {
             throw CommandFailure(
                 isDocker
                     ? "the daemon at \(manager.address) is swarmd: name Docker's manager with --from"
@@ -78,6 +92,29 @@ final class MigrationSide {
                 engine, images: images ?? Set(cluster.services.map(\.Spec.imageName)))
         }
         cluster.faults = faults
+        return cluster
+    }
+
+    /// Reads the daemon that runs Compose's projects, as a cluster of one machine.
+    ///
+    /// - Parameter node: this cluster's node on that machine.
+    func readProjects(on node: Docker.Node) async throws -> MigrationCluster {
+        engines[node.ID] = manager
+        var cluster = MigrationCluster(manager: node.ID, nodes: [node])
+        cluster.objects.networks = try await manager.get(["networks"])
+        var machine = try await Self.machine(manager, images: [])
+        for summary in machine.containers where summary.project != nil {
+            guard
+                let container = try await manager.ifPresent(
+                    ["containers", summary.Id, "json"], as: Docker.Container.self)
+            else { continue }
+            cluster.projectContainers.append(container)
+            guard machine.images[container.Image] == nil else { continue }
+            machine.images[container.Image] = try await manager.ifPresent(
+                ["images", container.Image, "json"], as: Docker.Image.self)
+        }
+        cluster.projectContainers.sort { ($0.project, $0.service, $0.number) < ($1.project, $1.service, $1.number) }
+        cluster.machines[node.ID] = machine
         return cluster
     }
 

@@ -15,6 +15,8 @@ struct ObjectPlan {
         var source: String?
         /// The nodes of this cluster that get it.
         var targets: [String]
+        /// Its ID at the source, if the name may mean another image there.
+        var id: String?
     }
 
     var networks: [Docker.Network] = []
@@ -142,10 +144,7 @@ struct ObjectPlan {
                 targets.append(node)
                 continue
             }
-            // With containerd's store, Docker's IDs are digests of manifests, which differ from the IDs here.
-            let isAlike =
-                present.RootFS.Layers == image.RootFS.Layers && present.Created.prefix(19) == image.Created.prefix(19)
-            if !isAlike, present.Id != image.Id {
+            if !present.hasSameFiles(as: image) {
                 conflict("image \(name) exists on node \(here.hostname(node)) with another content")
             }
         }

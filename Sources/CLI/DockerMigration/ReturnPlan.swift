@@ -16,23 +16,19 @@ struct ReturnPlan {
         let services = here.services.filter { record.stacks.contains($0.migrationStack) }
         obstacles = here.ties(of: Set(record.stacks), ignoring: companions.subtracting(record.stacks))
             .compactMap { $0.obstacle(splitsNetworks: splitsNetworks) }
-        for entry in record.services where !entry.isFinished && !docker.services.contains(where: { $0.ID == entry.id })
-        {
-            obstacles.append("Docker's service \(entry.name) was removed")
-        }
+        obstacles +=
+            record.compose?.obstaclesToReturn(of: record, sides)
+            ?? record.services.filter { entry in !entry.isFinished && !docker.services.contains { $0.ID == entry.id } }
+            .map { "Docker's service \($0.name) was removed" }
         for volume in record.volumes { check(volume, sides) }
         for service in services {
             for node in Set(here.liveTasks(of: service.ID).compactMap(\.NodeID)).sorted() {
                 check(service, on: node, record, here)
             }
-            guard let entry = record.services.first(where: { $0.name == service.name }),
-                let original = docker.services.first(where: { $0.ID == entry.id }),
-                let spec = try? sides.spec(original.Spec, entry, placeholder: { _, name in name })
-            else {
+            guard let changed = Self.changes(of: service, record, sides) else {
                 losses.append("service \(service.name) does not exist on Docker, and would be removed")
                 continue
             }
-            let changed = Self.changes(from: spec, to: service.Spec)
             if changed.isEmpty { continue }
             losses.append("service \(service.name) would get Docker's former " + changed.joined(separator: ", "))
         }
@@ -41,7 +37,10 @@ struct ReturnPlan {
     /// The reasons against finishing an interrupted return. Docker's data was copied aside when it began, so whatever
     /// Docker's services have written since would be lost.
     static func overwrites(_ record: MigrationRecord, _ docker: MigrationCluster) -> [String] {
-        record.services.filter { !$0.homes.isEmpty && !docker.liveTasks(of: $0.id).isEmpty }.map { entry in
+        let running = docker.projectContainers.filter(\.State.Running).map(\.serviceName)
+        return record.services.filter { entry in
+            !entry.homes.isEmpty && (running.contains(entry.name) || !docker.liveTasks(of: entry.id).isEmpty)
+        }.map { entry in
             "service \(entry.name) was started on Docker during the return, and its volumes would be overwritten: "
                 + "save what it has written, and repeat with --force"
         }
@@ -84,6 +83,18 @@ struct ReturnPlan {
                 losses.append("volume \(name) on \(host) did not come from Docker, and would stay here")
             }
         }
+    }
+
+    /// - Returns: nil for a service that Docker lacks.
+    private static func changes(of service: Docker.Service, _ record: MigrationRecord, _ sides: SpecTranslation)
+        -> [String]?
+    {
+        if let compose = record.compose { return compose.changes(of: service, sides) }
+        guard let entry = record.services.first(where: { $0.name == service.name }),
+            let original = sides.docker.services.first(where: { $0.ID == entry.id }),
+            let spec = try? sides.spec(original.Spec, entry, placeholder: { _, name in name })
+        else { return nil }
+        return changes(from: spec, to: service.Spec)
     }
 
     /// Names the settings that differ, among those on which the data or its format may depend.

@@ -150,7 +150,7 @@ package struct StackObjects {
             wanted.containerNameNetworks.insert(place.network)
         }
         if let name = service.lookupName { wanted.spec.labels[ServiceSpec.containerNameLabel] = name }
-        return wanted
+        return keepingIdle(wanted)
     }
 
     package func present(_ service: Docker.Service) -> PresentService {

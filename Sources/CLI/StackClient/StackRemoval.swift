@@ -56,7 +56,7 @@ package struct StackRemoval {
     }
 
     /// A running deployment, or its rollback, would create services again.
-    private func cancelDeployments(of name: String) async throws {
+    package func cancelDeployments(of name: String) async throws {
         do {
             for deployment in try await engine.deployments(ofStack: name) where !deployment.isFinished {
                 do {

@@ -13,6 +13,7 @@ enum Profiles {
         for service in try Field(root: root)["services"]?.members() ?? [] {
             guard let profiles = try service.written("profiles")?.texts(), !profiles.isEmpty else { continue }
             known.formUnion(profiles)
+            diagnostics.profiles[service.key] = profiles
             if !active.contains("*"), profiles.allSatisfy({ !active.contains($0) }) { disabled.insert(service.key) }
             guard active.isEmpty else { continue }
             diagnostics.missingValues.append(

@@ -56,7 +56,7 @@ struct StackBuilder {
                 } else {
                     try await builder.push(image, policy.registry, isQuiet: true)
                 }
-                pinned[image] = try await pin(image, at: builder)
+                pinned[image] = try await builder.pin(image)
             }
             if let (name, platform) = pinned[image] { plan.services[index].spec.task.run(name, on: platform) }
         }
@@ -129,7 +129,7 @@ struct StackBuilder {
                 continue
             }
             guard !RegistryAccount.namesRegistry(image), await has("images", image, []) else { continue }
-            if let (name, platform) = try? await pin(image, at: engine) {
+            if let (name, platform) = try? await engine.pin(image) {
                 plan.services[index].spec.task.run(name, on: platform)
             } else {
                 notes[service.spec.name] = "\(image) is copied from this node to the cluster first"
@@ -155,14 +155,6 @@ struct StackBuilder {
 
     private func has(_ kind: String, _ image: String, _ headers: [(String, String)]) async -> Bool {
         (try? await engine.send("GET", [kind, image, "json"], headers: headers)) != nil
-    }
-
-    private func pin(_ image: String, at engine: EngineClient) async throws -> (image: String, platform: Platform) {
-        let built = try await engine.get(["images", image, "json"], as: Docker.Image.self)
-        let repository = ImageText.split(image).repository
-        let digest = built.RepoDigests.first { $0.hasPrefix(repository + "@") }?.split(separator: "@").last
-        guard let digest else { throw CommandFailure("the image \(image) was built, but has no digest: deploy again") }
-        return ("\(image)@\(digest)", Platform(architecture: built.Architecture, os: built.Os))
     }
 }
 

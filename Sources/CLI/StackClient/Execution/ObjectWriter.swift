@@ -1,6 +1,6 @@
-import ClusterModel
+package import ClusterModel
 import Compose
-import DockerSchema
+package import DockerSchema
 import Primitives
 import SwarmClient
 
@@ -115,7 +115,7 @@ extension Docker.PayloadSpec {
 }
 
 extension Docker.NetworkCreate {
-    init(stack spec: NetworkSpec) {
+    package init(stack spec: NetworkSpec) {
         self.init(Name: spec.name)
         Driver = "overlay"
         Labels = spec.labels

@@ -1,5 +1,5 @@
 package import AsyncHTTPClient
-import ClusterModel
+package import ClusterModel
 import DockerSchema
 import NIOCore
 import Primitives
@@ -18,7 +18,7 @@ extension EngineClient {
     }
 
     /// Pushes an image without a registry in its name to the cluster, even if the user is logged in to Docker Hub.
-    func pushToCluster(_ image: String) async throws {
+    package func pushToCluster(_ image: String) async throws {
         let (repository, tag) = ImageText.split(image)
         let query = [("tag", tag == "<none>" ? "latest" : tag), ("registry", "cluster")]
         let body = try await stream("POST", ["images", repository, "push"], query)
@@ -29,6 +29,15 @@ extension EngineClient {
             // Tasks can still pull it from this node.
             output.warning(failure.message)
         }
+    }
+
+    /// Returns the name of a pushed image with its digest.
+    package func pin(_ image: String) async throws -> (image: String, platform: Platform) {
+        let built = try await get(["images", image, "json"], as: Docker.Image.self)
+        let repository = ImageText.split(image).repository
+        let digest = built.RepoDigests.first { $0.hasPrefix(repository + "@") }?.split(separator: "@").last
+        guard let digest else { throw CommandFailure("the image \(image) was built, but has no digest: deploy again") }
+        return ("\(image)@\(digest)", Platform(architecture: built.Architecture, os: built.Os))
     }
 }
 

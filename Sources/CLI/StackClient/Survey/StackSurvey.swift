@@ -32,6 +32,7 @@ struct StackSurvey {
         objects.services = try await services
         try StackFolder(plan, objects).check()
         objects.services.removeAll { bystanders.contains($0.Spec.Name ?? "") }
+        engine.output.warn(of: try plan.keepTakenOver(objects, policy))
         objects.doorPorts = try await RouteConflict.doorPorts(for: plan, objects, engine)
         // These share a round trip with the policy. The keepers serve only a warning, so their request may fail.
         let isNew = objects.services(of: plan.name).isEmpty

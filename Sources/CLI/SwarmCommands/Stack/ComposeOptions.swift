@@ -72,6 +72,15 @@ struct ComposeOptions: ParsableArguments {
         }
     }
 
+    /// See ``ComposeLoader/profiles(in:)``.
+    func profiles(stack: String, _ engine: EngineClient) async throws -> [String: [String]] {
+        var input = try input { loader, _ in loader.stack = stack }
+        if let fault = try await input.addVariables(ofStack: stack, engine) { throw fault }
+        return try await input.read(Self.keyring, engine, stack: stack) { loader, files throws(ComposeError) in
+            try loader.profiles(in: files)
+        }.value
+    }
+
     /// - Parameter stack: whose key decrypts the files; nil for the stack that they name.
     func decrypted(stack: String?, _ engine: EngineClient) async throws -> MergedFiles {
         var input = try input { loader, first in loader.namingFolder = Self.namingFolder(of: first) }

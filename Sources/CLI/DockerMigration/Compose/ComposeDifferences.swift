@@ -1,0 +1,131 @@
+import ClusterModel
+import DockerSchema
+import Primitives
+
+/// Compares a container of Compose with a service's spec. The result names settings and never their values, which may be
+/// passwords. Pure.
+struct ComposeDifferences {
+    let container: Docker.Container
+    /// The settings of the container's image, which Docker has merged into the container's own.
+    let image: Docker.ImageConfig
+    let spec: ServiceSpec
+    /// The targets of the service's secrets and configs, which Compose provides as binds.
+    let fileTargets: [String]
+
+    private var own: ContainerSpec { spec.task.container }
+    private var config: Docker.ContainerConfig { container.Config }
+    private var host: Docker.HostConfig { container.HostConfig }
+
+    /// The settings on which the data or its format may depend.
+    var ofProgram: [String] {
+        Self.keys("environment", Self.variables(config.Env ?? []), Self.variables((image.Env ?? []) + own.environment))
+            + (hasSameCommand ? [] : ["command"]) + Self.keys("volumes", containerMounts, specMounts)
+    }
+
+    /// - Parameter networks: the names of the service's networks.
+    func all(networks: [String]) -> [String] {
+        let capabilities = { (names: [String]) in Set(names.map { $0.uppercased().replacing("CAP_", with: "") }) }
+        let hosts = Set(
+            (host.ExtraHosts ?? []).map { entry in
+                // `NAME:ADDRESS`, where the spec has a line of /etc/hosts.
+                entry.split(separator: ":", maxSplits: 1).reversed().joined(separator: " ")
+            })
+        let folder: String = own.workingDirectory.nonEmpty ?? image.WorkingDir ?? ""
+        let user: String = own.user.nonEmpty ?? image.User ?? ""
+        let check: [String] =
+            (own.healthcheck?.test.isEmpty == false ? own.healthcheck?.test : image.Healthcheck?.Test) ?? []
+        let devices: [String] = (host.Devices ?? []).compactMap(\.PathOnHost)
+        let equalities: [(setting: String, isEqual: Bool)] = [
+            ("image", TaggedImage(config.Image ?? "").name == TaggedImage(own.image).name || hasBuiltName),
+            ("user", config.User ?? "" == user),
+            ("working_dir", (config.WorkingDir ?? "").plainPath == folder.plainPath),
+            ("hostname", own.hostname.isEmpty || own.hostname == config.Hostname),
+            ("healthcheck", config.Healthcheck?.Test ?? [] == check),
+            ("privileged", host.Privileged ?? false == own.host.isPrivileged),
+            ("cap_add", capabilities(host.CapAdd?.list ?? []) == capabilities(own.capabilitiesAdded)),
+            ("devices", Set(devices) == Set(own.host.devices.map(\.path))),
+            ("extra_hosts", hosts == Set(own.hosts)),
+            ("ports", hasSamePorts),
+        ]
+        let labels = own.labels.merging(image.Labels ?? [:]) { own, _ in own }
+        var settings = equalities.filter { !$0.isEqual }.map(\.setting) + ofProgram
+        settings += Self.keys("labels", Self.usersLabels(config.Labels), Self.usersLabels(labels))
+        return settings + container.networks.subtracting(networks).sorted().map { "networks.\($0)" }
+    }
+
+    /// Older versions of Compose name the image of a service without `image` with an underscore.
+    private var hasBuiltName: Bool {
+        own.image == "\(container.project)-\(container.service)".lowercased()
+            && config.Image == "\(container.project)_\(container.service)".lowercased()
+    }
+
+    private var hasSameCommand: Bool {
+        let entrypoint = own.command.isEmpty ? image.Entrypoint ?? [] : own.command
+        let arguments = own.arguments.isEmpty && own.command.isEmpty ? image.Cmd ?? [] : own.arguments
+        let running = (config.Entrypoint?.list ?? []) + (config.Cmd?.list ?? [])
+        return running.drop(while: \.isEmpty) == (entrypoint + arguments).drop(while: \.isEmpty)
+    }
+
+    private var hasSamePorts: Bool {
+        // Docker keeps the ports of a container in the host's network, without effect.
+        if host.NetworkMode == "host" { return true }
+        let address = { (text: String?) in ["0.0.0.0", "::"].contains(text) ? "" : text ?? "" }
+        let bound = (host.PortBindings ?? [:]).flatMap { port, bindings in
+            (bindings ?? []).map { [address($0.HostIp), $0.HostPort?.nonEmpty ?? "0", port] }
+        }
+        return Set(bound)
+            == Set(
+                spec.ports.map {
+                    [address($0.hostAddress), "\($0.publishedPort)", "\($0.targetPort)/\($0.protocol.dockerName)"]
+                })
+    }
+
+    /// The sources of binds and named volumes, by target.
+    private var containerMounts: [String: String] {
+        let files = Set(fileTargets.flatMap { $0.hasPrefix("/") ? [$0.plainPath] : ["/run/secrets/\($0)", "/\($0)"] })
+        var sources: [String: String] = [:]
+        for mount in container.Mounts where !mount.isAnonymous && !files.contains(mount.Destination.plainPath) {
+            guard let source = ["bind": mount.Source.plainPath, "volume": mount.Name ?? ""][mount.mountType] else {
+                continue
+            }
+            sources[mount.Destination.plainPath] = source + (mount.RW ? "" : ":ro")
+        }
+        return sources
+    }
+
+    private var specMounts: [String: String] {
+        var sources: [String: String] = [:]
+        for mount in own.mounts {
+            guard let source = mount.boundPath?.plainPath ?? mount.volumeName else { continue }
+            sources[mount.target] = source + (mount.readOnly ? ":ro" : "")
+        }
+        return sources
+    }
+
+    private static func keys(_ setting: String, _ one: [String: String], _ other: [String: String]) -> [String] {
+        Set(one.keys).union(other.keys).filter { one[$0] != other[$0] }.sorted().map { "\(setting).\($0)" }
+    }
+
+    /// A name without `=` unsets the variable.
+    private static func variables(_ entries: [String]) -> [String: String] {
+        var values: [String: String] = [:]
+        for entry in entries {
+            let parts = entry.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            values[parts[0]] = parts.dropFirst().first
+        }
+        return values
+    }
+
+    private static func usersLabels(_ labels: [String: String]?) -> [String: String] {
+        (labels ?? [:]).filter { label, _ in !["com.docker.", OwnLabel.prefix].contains(where: label.hasPrefix) }
+    }
+}
+
+extension Mount {
+    /// Nil unless it mounts a volume by its name.
+    var volumeName: String? { if case .volume(let name, _, _) = source { name.nonEmpty } else { nil } }
+}
+
+extension String {
+    fileprivate var nonEmpty: String? { isEmpty ? nil : self }
+}

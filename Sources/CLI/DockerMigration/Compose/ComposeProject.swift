@@ -1,0 +1,87 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Dockerfile
+import FoundationEssentials
+import StackClient
+import SwarmClient
+import SwarmCommands
+
+/// A Compose project's files, as a deployment would read them.
+struct ComposeProject {
+    var source: ProjectSource
+    var plan: Result<StackPlan, CommandFailure>
+
+    var name: String { source.name }
+}
+
+extension ComposeProject {
+    /// Reads the files that the labels of its containers name.
+    ///
+    /// - Parameters:
+    ///   - files: absolute paths that replace those of the labels, unless it is empty. So does `envFiles`.
+    init(_ name: String, _ containers: [Docker.Container], files: [String], envFiles: [String], _ engine: EngineClient)
+        async
+    {
+        let exists = { (path: String) in FileManager.default.fileExists(atPath: path) }
+        source = ProjectSource(name, containers, files: files, envFiles: envFiles, exists: exists)
+        do {
+            if source.files.isEmpty || !source.files.allSatisfy(exists) {
+                throw CommandFailure(
+                    "cannot find \(source.files.first { !exists($0) } ?? "its files"). If they have moved, or a console "
+                        + "such as Portainer keeps them, name copies with -c and --env-file")
+            }
+            try await source.findProfiles(of: Set(containers.map(\.service)), engine)
+            plan = .success(try await source.plan(engine))
+        } catch { plan = .failure(error as? CommandFailure ?? CommandFailure("\(error)")) }
+    }
+}
+
+extension ProjectSource {
+    /// Containers that Compose has not replaced keep the labels of an earlier command, so the newest one counts.
+    init(
+        _ name: String, _ containers: [Docker.Container], files: [String], envFiles: [String], exists: (String) -> Bool
+    ) {
+        let labels = containers.max { $0.Created < $1.Created }?.Config.Labels ?? [:]
+        let folder = files.first.map(UnixPath.parent) ?? labels[ComposeLabels.folder] ?? "/"
+        func paths(_ label: String) -> [String] {
+            files.isEmpty ? (labels[label] ?? "").split(separator: ",").map { UnixPath.joined(folder, String($0)) } : []
+        }
+        self.init(
+            name: name, folder: folder, files: files + paths(ComposeLabels.files),
+            envFiles: envFiles.isEmpty ? paths(ComposeLabels.envFiles) : envFiles)
+        // Compose reads the `.env` of the project's folder, and a deployment that of the first file's.
+        let (usual, isBeside) = (UnixPath.joined(folder, ".env"), self.files.first.map(UnixPath.parent) == folder)
+        if self.envFiles.isEmpty || self.envFiles == [usual] {
+            self.envFiles = !isBeside && exists(usual) ? [usual] : []
+        }
+    }
+}
+
+extension Docker.ContainerSummary {
+    /// Nil for the container of `docker compose run`, and for a task or container whose image Compose has built: only
+    /// Compose's own containers have a number.
+    var project: String? {
+        Labels[ComposeLabels.number] == nil || Labels[ComposeLabels.oneOff] == "True"
+            ? nil : Labels[ComposeLabels.project]
+    }
+}
+
+extension Docker.Container {
+    var name: String { String(Name.trimmingPrefix("/")) }
+    var project: String { Config.Labels?[ComposeLabels.project] ?? "" }
+    /// The service's key as the files have it.
+    var service: String { Config.Labels?[ComposeLabels.service] ?? "" }
+    var number: Int { Config.Labels?[ComposeLabels.number].flatMap { Int($0) } ?? 0 }
+    /// The name of its service in this cluster.
+    var serviceName: String { "\(project)_\(ServiceKeys.name(for: service))" }
+    var networks: Set<String> { Set(NetworkSettings.Networks.keys.filter { !Self.predefinedNetworks.contains($0) }) }
+    var volumes: Set<String> { Set(Mounts.filter { $0.mountType == "volume" }.compactMap(\.Name)) }
+
+    private static let predefinedNetworks = ["bridge", "host", "none"]
+}
+
+extension Docker.MountPoint {
+    /// Docker marks an anonymous volume only since version 23, but has always named it with 64 hexadecimal digits.
+    var isAnonymous: Bool { mountType == "volume" && Name?.count == 64 && Name?.allSatisfy(\.isHexDigit) == true }
+}

@@ -1,0 +1,101 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import StackClient
+import SwarmCommands
+
+/// The part of a journal that only Compose's projects have. It holds no value of a variable: each command reads the
+/// files again.
+struct ComposeRecord: Codable, Hashable {
+    struct Container: Codable, Hashable {
+        var id: String
+        /// Later steps use the name, which stays if Compose replaces the container.
+        var name: String
+        var wasRunning: Bool
+        var restartPolicy: Docker.ContainerRestartPolicy
+        /// Containers start in ascending waves, and stop in descending ones.
+        var wave: Int
+        /// Its settings in ``ComposeRecord/removedNetworks``, by their names.
+        var endpoints: [String: Docker.EndpointSettings] = [:]
+    }
+
+    /// This cluster's node on the machine of the projects.
+    var node: String
+    /// Whether swarmd runs the containers, and not Docker.
+    var isOwnDaemon: Bool
+    /// Whether the user has accepted that the files differ from the containers.
+    var acceptsDifferences: Bool
+    var projects: [ProjectSource] = []
+    /// By service name.
+    var services: [String: TakenOver] = [:]
+    var containers: [Container] = []
+    /// The networks that are created before the deployments: external ones, and those of several projects.
+    var sharedNetworks: [Docker.NetworkCreate] = []
+    /// The networks of swarmd's containers, whose names the stacks need.
+    var removedNetworks: [Docker.NetworkCreate] = []
+
+    /// Returns the containers in the order of their start, in groups that start together.
+    var waves: [[Container]] { Dictionary(grouping: containers, by: \.wave).sorted { $0.key < $1.key }.map(\.value) }
+
+    /// Returns the names of the containers that Compose has created or removed since the record was made.
+    func outdatedContainers(_ docker: MigrationCluster) -> [String] {
+        let present = docker.projectContainers.filter { container in projects.contains { $0.name == container.project }
+        }
+        let changed = Set(present.map { [$0.name, $0.Id] }).symmetricDifference(containers.map { [$0.name, $0.id] })
+        return Set(changed.map { $0[0] }).sorted()
+    }
+
+    /// Returns the files' plan with the take-over's additions.
+    ///
+    /// - Parameter pin: confines the tasks to the node with their data and images.
+    func stack(_ files: StackPlan, pin: Constraint?) throws -> StackPlan {
+        var plan = files
+        // A rollback would remove the stack, and only the journal may decide that.
+        plan.rollsBack = false
+        for (index, service) in plan.services.enumerated() {
+            guard let taken = services[service.spec.name] else { continue }
+            try taken.apply(to: &plan.services[index], inStack: plan.name, keepsImage: true)
+            if let pin, !taken.isIdle { plan.services[index].spec.task.placement.constraints.append(pin) }
+        }
+        return plan
+    }
+
+    // MARK: Returning
+
+    func obstaclesToReturn(of record: MigrationRecord, _ sides: SpecTranslation) -> [String] {
+        let present = sides.docker.projectContainers
+        var obstacles = containers.filter { entry in entry.wasRunning && !present.contains { $0.name == entry.name } }
+            .map {
+                "container \($0.name) was removed: `docker compose create` in its project's folder creates it again"
+            }
+        if obstacles.isEmpty {
+            obstacles = record.volumes.filter { volume in !present.contains { $0.volumes.contains(volume.dockerName) } }
+                .map {
+                    "no container mounts the volume \($0.dockerName) any more, so none would get the data of \($0.name)"
+                }
+        }
+        for service in sides.here.services where services[service.name]?.isSticky == true {
+            for other in Set(sides.here.liveTasks(of: service.ID).compactMap(\.NodeID)).sorted() where other != node {
+                obstacles.append(
+                    "service \(service.name) writes to folders of node \(sides.here.hostname(other)): move it and them "
+                        + "back to \(sides.here.hostname(node))")
+            }
+        }
+        return obstacles
+    }
+
+    /// Names the settings of a service that its container would not have; nil if the take-over did not create it.
+    func changes(of service: Docker.Service, _ sides: SpecTranslation) -> [String]? {
+        guard let taken = services[service.name],
+            var spec = try? ServiceSpec(service.Spec, resolving: sides.here.objects.references)
+        else { return nil }
+        guard let container = sides.docker.projectContainers.first(where: { $0.serviceName == service.name }),
+            let image = sides.docker.machines[node]?.images[container.Image]
+        else { return spec.mode == .replicated(0) ? [] : nil }
+        spec.task.container.mounts.removeAll { $0.volumeName != nil && $0.volumeName == taken.volumes[$0.target] }
+        let own = spec.task.container
+        let targets = own.secrets.map(\.target) + own.configs.map(\.target)
+        return (own.image == taken.image ? [] : ["image"])
+            + ComposeDifferences(container: container, image: image.Config, spec: spec, fileTargets: targets).ofProgram
+    }
+}

@@ -1,0 +1,245 @@
+import ArgumentParser
+import ClusterModel
+import Compose
+import DockerSchema
+import Dockerfile
+import FoundationEssentials
+import StackClient
+import SwarmClient
+import SwarmCommands
+
+struct MigrateCompose: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "compose", abstract: "Turn this machine's Docker Compose projects into stacks, or back",
+        discussion: """
+            Without --take-over and --back, the command lists the projects and their obstacles, and changes nothing.
+
+            --take-over copies a project's images, stops its containers, copies their volumes, and deploys its files as a \
+            stack. --back returns it with the data that was written meanwhile. After an interruption, repeat the command to \
+            finish it, or run the other one to undo it. Docker's own objects are never deleted.
+
+            Run it on the machine of the projects, which has to be a manager.
+
+            EXAMPLES
+              swarmctl migrate compose
+              swarmctl migrate compose --take-over shop
+              swarmctl migrate compose --take-over shop -c compose.yml --env-file stack.env    # from Portainer
+              swarmctl migrate compose --back shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        help: ArgumentHelp(
+            "Socket of the daemon with the projects (default: Docker's, and swarmd's)", valueName: "address"))
+    var from: String?
+    @Flag(help: "Stop the projects, and start them as stacks with their data") var takeOver = false
+    @Flag(help: "Remove the stacks, and start the projects with the stacks' data") var back = false
+    @Flag(help: "Only check, also with --take-over or --back") var dryRun = false
+    @Option(
+        name: [.customShort("c"), .customLong("compose-file")],
+        help: ArgumentHelp(
+            "Compose file of one project, in place of those that its containers name; repeatable", valueName: "file"))
+    var composeFile: [String] = []
+    @Option(help: ArgumentHelp("The same for a file with variables; repeatable", valueName: "file"))
+    var envFile: [String] = []
+    @Flag(help: "Accept that the files differ from the containers; with --back, that the containers lack later changes")
+    var force = false
+    @Option(
+        help: ArgumentHelp(
+            "With --back: image with sh, cat, find, rm and sleep (default: one of the containers')", valueName: "image")
+    )
+    var helperImage: String?
+    @Option(
+        help: ArgumentHelp(
+            "Limit for each wait until tasks stop or start (default: 5m, 0 for none)", valueName: "duration"))
+    var timeout: String?
+    @Argument(help: ArgumentHelp("Projects, as `docker compose ls` names them (default: all)", valueName: "project"))
+    var projects: [String] = []
+
+    /// A daemon that may have projects.
+    private struct Source {
+        var migration: Migration
+        var sides: SpecTranslation
+        var isOwnDaemon: Bool
+
+        func containers(of project: String) -> [Docker.Container] {
+            sides.docker.projectContainers.filter { $0.project == project }
+        }
+    }
+
+    func validate() throws {
+        if takeOver, back { throw ValidationError("--take-over and --back cannot be used together") }
+        if takeOver || back, projects.isEmpty {
+            throw ValidationError("name the projects to move; `swarmctl migrate compose` lists them")
+        }
+        if !(composeFile + envFile).isEmpty, back || projects.isEmpty {
+            throw ValidationError(
+                "-c and --env-file belong to the first project that you name, and cannot be used with --back")
+        }
+        if helperImage != nil, !back { throw ValidationError("--helper-image needs --back") }
+        if from?.hasPrefix("unix://") == false {
+            throw ValidationError("--from must be a socket of this machine, such as \(MigrationSide.dockerAddress)")
+        }
+        _ = try FlagValue.waitLimit(timeout)
+    }
+
+    private func sources(_ engine: EngineClient) async throws -> [Source] {
+        guard case .socket = engine.endpoint else {
+            throw CommandFailure("the projects' files and folders are on their machine: run this command there")
+        }
+        let side = { (client: EngineClient, isDocker: Bool) in
+            MigrationSide(manager: client, isDocker: isDocker, nodes: nil, connect: MigrationSide.dockerClient)
+        }
+        let here = side(engine, false)
+        guard try await engine.get(["info"], as: Docker.Info.self).Swarm.ControlAvailable else {
+            throw CommandFailure("this machine is not a manager: run `swarmctl init`, or promote its node")
+        }
+        try await here.check()
+        var daemons = [(side: side(engine, true), isOwn: true)]
+        let address = from ?? MigrationSide.dockerAddress
+        if from != nil || FileManager.default.fileExists(atPath: String(address.trimmingPrefix("unix://"))) {
+            let docker = side(try MigrationSide.dockerClient(address), true)
+            if try await !docker.isSwarmd(role: "socket") { daemons = [(docker, false)] + (from == nil ? daemons : []) }
+        }
+        var sources: [Source] = []
+        for (docker, isOwn) in daemons {
+            let migration = Migration(
+                docker: docker, here: here, registry: try RegistryAuthOptions.parse([]),
+                wait: MigrationWait(limit: try FlagValue.waitLimit(timeout)), helperImage: helperImage,
+                acceptsLosses: force, isOfCompose: true)
+            sources.append(Source(migration: migration, sides: try await migration.readProjects(), isOwnDaemon: isOwn))
+        }
+        return sources
+    }
+
+    func run(_ engine: EngineClient) async throws {
+        let sources = try await sources(engine)
+        let cluster = sources[0].sides.here
+        let journals = try MigrationJournal.all(among: cluster.objects.configs).filter {
+            $0.record.compose?.node == cluster.manager
+        }
+        let moved = Set(journals.flatMap(\.record.stacks))
+        let known = Set(sources.flatMap(\.sides.docker.projectContainers).map(\.project)).union(moved)
+        if let unknown = projects.first(where: { !known.contains($0) }) {
+            let others = known.isEmpty ? "" : " It has " + known.sorted().joined(separator: ", ") + "."
+            throw CommandFailure(
+                "this machine has no container of a project \(unknown).\(others) After `docker compose down`, run `docker compose up -d` first"
+            )
+        }
+        let named = try (takeOver || back ? journals.naming(projects) : []).map { journal in
+            guard let source = sources.first(where: { $0.isOwnDaemon == journal.record.compose?.isOwnDaemon }) else {
+                throw CommandFailure(
+                    "the daemon that ran \(journal.record.stacks.joined(separator: " ")) was not found: start it, or name it with --from"
+                )
+            }
+            return (journal: journal, source: source)
+        }
+        let interruption = await CommandInterruption {
+            "interrupted. Repeat the command to finish it; `swarmctl migrate compose` shows how far it has come"
+        }
+        defer { interruption.end() }
+        if back { return try await giveBack(named, others: projects.filter { !moved.contains($0) }) }
+        // A project that both daemons have is taken from the one on which it runs.
+        let open = (projects.isEmpty ? known : Set(projects)).subtracting(moved).sorted()
+        func home(_ name: String) -> Int? {
+            sources.firstIndex { $0.containers(of: name).contains(where: \.State.Running) }
+                ?? sources.firstIndex { !$0.containers(of: name).isEmpty }
+        }
+        let chosen = sources.indices.map { index in (source: sources[index], names: open.filter { home($0) == index }) }
+            .filter { !$0.names.isEmpty }
+        guard takeOver, !dryRun else {
+            let shown = journals.filter { projects.isEmpty || $0.record.stacks.contains(where: projects.contains) }
+            return try await report(shown, chosen, sources)
+        }
+        for (journal, source) in named {
+            try await source.migration.finishTakeOver(journal, source.sides)
+            try await end(journal.record, source)
+        }
+        for (source, names) in chosen { try await takeOver(names, source) }
+    }
+
+    private func plan(_ names: [String], _ source: Source, sizes: [String: Int64]) async throws -> (
+        plan: ComposePlan, obstacles: [String]
+    ) {
+        let absolute = { (paths: [String]) in
+            paths.map { UnixPath.joined(FileManager.default.currentDirectoryPath, $0) }
+        }
+        var read: [ComposeProject] = []
+        for name in names {
+            let isFirst = name == projects.first
+            read.append(
+                await ComposeProject(
+                    name, source.containers(of: name), files: isFirst ? absolute(composeFile) : [],
+                    envFiles: isFirst ? absolute(envFile) : [], source.migration.here.manager))
+        }
+        let images = read.flatMap { (try? $0.plan.get().services) ?? [] }.map(\.spec.task.container.image)
+        var sides = source.sides
+        sides.here = try await source.migration.here.read(images: Set(images))
+        let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: source.isOwnDaemon, acceptsDifferences: force)
+        let plan = ComposePlan(read, blank, sides, sizes: sizes)
+        return (plan, try await source.migration.obstacles(to: plan, sides))
+    }
+
+    private func report(
+        _ journals: [MigrationJournal], _ chosen: [(source: Source, names: [String])], _ sources: [Source]
+    ) async throws {
+        let running = Set(sources.flatMap(\.sides.docker.projectContainers).filter(\.State.Running).map(\.project))
+        let states = journals.map { journal in
+            let isTwice = journal.phase == .moved && !running.isDisjoint(with: journal.record.stacks)
+            return journal.phase.advice(journal.record.stacks)
+                + (isTwice ? ". Compose's containers run too: stop them with `docker compose stop`" : "")
+        }
+        var paragraphs = MigrationReport.paragraphs([("Migrations under way or done", states)])
+        var isRefused = false
+        for (source, names) in chosen {
+            let sizes = try await source.migration.volumeSizes()
+            let groups = source.sides.docker.groups(ignoring: []).map { $0.filter(names.contains) }.filter {
+                !$0.isEmpty
+            }
+            let single = names.filter { !groups.joined().contains($0) }.map { [$0] }
+            for group in (groups + single).sorted(by: { $0[0] < $1[0] }) {
+                let (plan, obstacles) = try await plan(group, source, sizes: sizes)
+                paragraphs.append(plan.report(obstacles))
+                if !obstacles.isEmpty { isRefused = true }
+            }
+        }
+        Console.line(paragraphs.isEmpty ? "This machine has no Compose project" : paragraphs.joined(separator: "\n\n"))
+        if isRefused { throw ExitCode(1) }
+    }
+
+    private func takeOver(_ names: [String], _ source: Source) async throws {
+        let migration = source.migration
+        let (plan, obstacles) = try await plan(names, source, sizes: try await migration.volumeSizes())
+        try Migration.refuse(obstacles, "nothing was changed")
+        for note in plan.notes { Console.error("NOTE: " + note) }
+        Console.line("The downtime will be \(plan.downtime)")
+        let record = try await migration.prepare(plan)
+        // Copying images takes time, in which Compose may have replaced a container.
+        let sides = try await migration.readProjects()
+        let journal = try await MigrationJournal.begin(record, migration.here.manager)
+        try await migration.finishTakeOver(journal, sides, isNew: true)
+        try await end(record, source)
+    }
+
+    private func end(_ record: MigrationRecord, _ source: Source) async throws {
+        guard let compose = record.compose else { return }
+        let services = try await source.migration.here.manager.stackObjects().services.filter {
+            record.stacks.contains($0.migrationStack)
+        }
+        let folder = try await source.migration.docker.manager.get(["info"], as: Docker.Info.self).DockerRootDir
+        Console.line(compose.ending(services, dockerFolder: folder, starters: ComposeStarters.find()))
+    }
+
+    private func giveBack(_ named: [(journal: MigrationJournal, source: Source)], others: [String]) async throws {
+        for name in others { Console.line("\(name) was not taken over: there is nothing to return") }
+        let objections = named.flatMap { $1.migration.objections(to: $0, $1.sides, companions: Set(projects)) }
+        try Migration.refuse(objections, "nothing was changed")
+        for (journal, source) in named {
+            if dryRun {
+                Console.line("\(journal.record.stacks.joined(separator: " ")) can return to Compose")
+            } else {
+                try await source.migration.giveBack(journal, source.sides)
+            }
+        }
+    }
+}

@@ -1,0 +1,195 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Glibc
+import StackClient
+import SwarmClient
+import SwarmCommands
+
+/// The steps by which Compose's projects become stacks. The journal's phases are those of ``Migration``.
+extension Migration {
+    /// - Parameter images: the names to look up on this cluster's node.
+    func readProjects(images: Set<String> = []) async throws -> SpecTranslation {
+        let cluster = try await here.read(images: images)
+        guard let node = cluster.nodes.first(where: { $0.ID == cluster.manager }) else {
+            throw CommandFailure("the daemon at \(here.manager.address) is not a node of its cluster")
+        }
+        return SpecTranslation(docker: try await docker.readProjects(on: node), here: cluster, renamedNodes: [:])
+    }
+
+    /// Returns the bytes in Docker's volumes, by name.
+    func volumeSizes() async throws -> [String: Int64] {
+        // Version 1.52 of the API has moved the list.
+        let usage = try await docker.manager.get(
+            ["system", "df"], [("type", "volume"), ("verbose", "1")], as: JSONValue.self)
+        guard case .array(let volumes)? = usage["Volumes"] ?? usage["VolumeUsage"]?["Items"] else { return [:] }
+        var sizes: [String: Int64] = [:]
+        for volume in volumes {
+            guard case .string(let name)? = volume["Name"], case .integer(let bytes)? = volume["UsageData"]?["Size"],
+                bytes >= 0
+            else { continue }
+            sizes[name] = Int64(bytes)
+        }
+        return sizes
+    }
+
+    /// Returns the plan's obstacles, with those that only the managers and the disk know.
+    func obstacles(to plan: ComposePlan, _ sides: SpecTranslation) async throws -> [String] {
+        var obstacles = plan.obstacles
+        var room = statvfs()
+        let folder = try await here.manager.get(["info"], as: Docker.Info.self).DockerRootDir
+        if statvfs(folder, &room) == 0, case let free = Int64(room.f_bavail) * Int64(room.f_frsize),
+            plan.neededBytes > free
+        {
+            obstacles.append(
+                "the copies need \(Humanize.size(plan.neededBytes)) in \(folder), which has \(Humanize.size(free)): make room"
+            )
+        }
+        var muted = here.manager
+        muted.output = CommandOutput { _ in }
+        for files in plan.stacks where sides.here.objects.services(of: files.name).isEmpty {
+            var stack = try plan.compose.stack(files, pin: Self.pin(plan.compose, sides))
+            for (index, network) in stack.networks.enumerated() {
+                guard case .external(let name, _) = network,
+                    plan.compose.sharedNetworks.contains(where: { $0.Name == name })
+                else { continue }
+                stack.networks[index] = .created(NetworkSpec(name: name))
+            }
+            do {
+                obstacles += try await StackDeployment(stack, policy, muted).preview().obstacles
+            } catch let failure as CommandFailure where failure.disconnection == nil {
+                obstacles.append("project \(files.name): \(failure.message)")
+            }
+        }
+        return obstacles
+    }
+
+    private var policy: DeploymentPolicy {
+        var policy = DeploymentPolicy(resolution: .never, prunes: false)
+        policy.wait = Waiting(limit: wait.limit)
+        // The containers have shared their volumes too.
+        policy.overrides = DeploymentPolicy.Overrides(sharedVolumes: true)
+        return policy
+    }
+
+    private static func pin(_ compose: ComposeRecord, _ sides: SpecTranslation) -> Constraint? {
+        sides.here.nodes.count > 1 ? Constraint(key: .nodeID, .equal(compose.node)) : nil
+    }
+
+    // MARK: Taking over
+
+    /// Copies all that needs no stop, and returns the record with the images' final names.
+    func prepare(_ plan: ComposePlan) async throws -> MigrationRecord {
+        var record = plan.record
+        try await removeLeftovers()
+        for image in plan.images {
+            let name = try await copy(image, on: plan.compose.node)
+            for (service, taken) in plan.compose.services where taken.image == image.name && image.isPushed {
+                record.compose?.services[service]?.image = name
+            }
+        }
+        for request in plan.definedVolumes { try await here.manager.send("POST", ["volumes", "create"], [], request) }
+        if !record.copies.isEmpty {
+            for engine in [docker.manager, here.manager] { try await MigrationHelpers(engine: engine).addEmptyImage() }
+        }
+        return record
+    }
+
+    /// - Returns: its name, with the digest if it was pushed.
+    private func copy(_ image: ComposePlan.Image, on node: String) async throws -> String {
+        func inspect(_ name: String) async throws -> Docker.Image? {
+            try await here.manager.ifPresent(["images", name, "json"], as: Docker.Image.self)
+        }
+        func find() async throws -> String? {
+            if let found = try await inspect(image.original.Id) { return found.Id }
+            for other in try await here.manager.get(["images", "json"], as: [Docker.ImageSummary].self)
+            where try await inspect(other.Id)?.isAlike(image.original) == true { return other.Id }
+            return nil
+        }
+        if try await find() == nil {
+            try await copy(
+                ObjectPlan.Image(name: image.name, source: node, targets: [node], id: image.original.Id),
+                to: here.manager)
+            Console.line("Copied image \(image.name)")
+        }
+        guard let id = try await find() else { throw CommandFailure("image \(image.name) is not here after its copy") }
+        let (repository, tag) = ImageText.split(image.name)
+        try await here.manager.send(
+            "POST", ["images", id, "tag"], [("repo", repository), ("tag", tag == "<none>" ? "latest" : tag)])
+        guard image.isPushed else { return image.name }
+        try await here.manager.pushToCluster(image.name)
+        return try await here.manager.pin(image.name).image
+    }
+
+    /// Reads a journal's files again, and refuses them if they no longer describe the containers, as from another shell.
+    func composeStacks(of record: MigrationRecord, _ sides: SpecTranslation) async throws -> [StackPlan] {
+        guard let compose = record.compose else { return [] }
+        var stacks: [StackPlan] = []
+        for source in compose.projects {
+            let files = try await source.plan(here.manager)
+            var differences =
+                compose.acceptsDifferences || acceptsLosses ? [] : ComposePlan.differences(of: files, sides.docker)
+            differences += files.services.filter { compose.services[$0.spec.name] == nil }.map {
+                "service \($0.spec.name) is new in the files"
+            }
+            try Self.refuse(differences, "the files or variables must be as they were when the take-over began")
+            stacks.append(try compose.stack(files, pin: Self.pin(compose, sides)))
+        }
+        return stacks
+    }
+
+    /// Deploys the stacks at the same time, because a proxy may not start before the services of another one.
+    ///
+    /// - Returns: the moment at which all deployments had succeeded.
+    func deploy(_ stacks: [StackPlan], _ journal: inout MigrationJournal, _ sides: SpecTranslation) async throws
+        -> ContinuousClock.Instant
+    {
+        guard let compose = journal.record.compose else {
+            preconditionFailure("the journal is not of Compose's projects")
+        }
+        let present = try await here.manager.stackObjects()
+        try await awaitRemoved(
+            journal.record.services.filter { entry in !present.services.contains { $0.name == entry.name } })
+        try await removeNetworks(of: compose)
+        for request in compose.sharedNetworks where !present.networks.contains(where: { $0.Name == request.Name }) {
+            try await here.manager.send("POST", ["networks", "create"], [], request)
+        }
+        try await journal.confirm(here.manager)
+        let failures = await withTaskGroup(of: CommandFailure?.self) { [policy, engine = here.manager] group in
+            for stack in stacks { group.addTask { await StackDeployment(stack, policy, engine).run().failure } }
+            return await group.reduce(into: [CommandFailure]()) { if let failure = $1 { $0.append(failure) } }
+        }
+        if var failure = failures.first {
+            failure.message = failures.map(\.message).joined(separator: "\n")
+            throw failure
+        }
+        let moment = ContinuousClock.now
+        let services = try await here.manager.stackObjects().services.filter { compose.services[$0.name] != nil }
+        if let pin = Self.pin(compose, sides) { try await unpin(services.map(\.ID)) { $0 == pin.description } }
+        return moment
+    }
+
+    /// Returns the projects after a failed take-over, unless a task has started and may have written data.
+    ///
+    /// - Returns: whether they run again.
+    func giveBackUnused(_ journal: inout MigrationJournal) async throws -> Bool {
+        let record = journal.record
+        func hasStarted() async throws -> Bool {
+            let services = try await here.manager.stackObjects().services.filter {
+                record.stacks.contains($0.migrationStack)
+            }
+            return try await here.manager.get(["tasks"], as: [Docker.Task].self).contains { task in
+                services.contains { $0.ID == task.ServiceID }
+                    && (task.Status.ContainerStatus?.ContainerID?.isEmpty == false || task.Status.State == "starting")
+            }
+        }
+        if journal.phase == .starting {
+            if try await hasStarted() { return false }
+            try await removeHere(&journal)
+            try await journal.enter(.stopping, here.manager)
+        }
+        guard journal.phase == .stopping else { return false }
+        try await giveBack(journal, try await readProjects())
+        return true
+    }
+}
