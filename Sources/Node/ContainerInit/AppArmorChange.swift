@@ -13,7 +13,13 @@ enum AppArmorChange {
         }
     }
 
-    /// Applies the profile to the init process, which never executes a program, so that the container can signal it.
+    /// Whether the init process may execute `container-init`. A user's profile may forbid mapping that file, for which
+    /// the kernel kills the process.
+    static func allowsInit(_ profile: String) -> Bool {
+        profile.isEmpty || profile == LaunchConfiguration.defaultAppArmorProfile
+    }
+
+    /// Applies the profile to an init process that has executed no program, so that the container can signal it.
     /// A failure is harmless: the profile keeps the container from tracing processes outside of it.
     static func now(_ profile: String) {
         if !profile.isEmpty { try? File.writeValue("/proc/self/attr/apparmor/current", "changeprofile " + profile) }

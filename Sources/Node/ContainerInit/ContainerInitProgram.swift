@@ -17,6 +17,8 @@ public enum ContainerInitProgram {
             return monitor()
         case "watchdog":
             return ThawWatchdog.run(Array(arguments.dropFirst(2)))
+        case Init.command:
+            return Init.resume(Array(arguments.dropFirst(2)))
         case "--version":
             print("container-init, launch protocol \(LaunchLimits.protocolVersions.upperBound)")
             return 0

@@ -44,7 +44,7 @@ struct Stage: ~Copyable {
             if configuration.usesInit {
                 try during("fork init") { () throws(Errno) in
                     try Init.fork(
-                        for: configuration.process.arguments, hasTerminal: hasTerminal,
+                        for: configuration.process.arguments, environment: environment, hasTerminal: hasTerminal,
                         profile: configuration.appArmorProfile)
                 }
             }

@@ -1,11 +1,12 @@
 import Glibc
+import LaunchProtocol
 import LinuxSystem
 import Primitives
 import Synchronization
 
 /// The node's AppArmor: the default profile, and whether containers get it without asking.
 public final class AppArmor: Sendable {
-    public static let defaultProfile = "swarm-default"
+    public static let defaultProfile = LaunchConfiguration.defaultAppArmorProfile
 
     private struct State {
         var isDefault: Bool

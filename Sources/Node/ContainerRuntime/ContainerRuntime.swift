@@ -55,7 +55,9 @@ public final class ContainerRuntime: Sendable {
             let file = try File.open(settings.initPath, File.pathOnly)
             let mount = try DetachedMount(copyOf: file, isRecursive: false)
             try mount.set(DetachedMount.Attributes.readOnly, isRecursive: false)
-            return SharedDescriptor(try mount.descriptor.duplicate())
+            defer { withExtendedLifetime(mount) {} }
+            // Closing the mount's own descriptor unmounts it. Not even CAP_SYS_ADMIN can make it writable after that.
+            return SharedDescriptor(try File.open(mount.descriptor.path, File.pathOnly))
         }
         for folder in [settings.stateFolder, settings.runFolder] {
             try ContainerRuntime.attempt("create \(folder)") { () throws(Errno) in

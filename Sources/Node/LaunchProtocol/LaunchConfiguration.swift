@@ -40,6 +40,7 @@ public struct LaunchConfiguration: Hashable, Sendable {
 
     /// A file in ``stateFolder`` with the uid_map of the container's user namespace, if it has one.
     public static let idMapFile = "id-map"
+    public static let defaultAppArmorProfile = "swarm-default"
 
     public init(
         id: String, stateFolder: String, runFolder: String, rootfs: RootFilesystem, process: ProcessConfiguration
