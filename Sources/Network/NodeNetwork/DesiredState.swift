@@ -87,6 +87,7 @@ struct DesiredEndpoint: Hashable, Sendable {
     var parameters: [InterfaceParameter] = []
 
     var link: String { segment.link(to: address) }
+    var subnet: IPv4Network? { IPv4Network(address: address, prefixLength: prefixLength) }
     var isOnLAN: Bool {
         if case .lan = segment { true } else { false }
     }

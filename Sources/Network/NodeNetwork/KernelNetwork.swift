@@ -120,7 +120,9 @@ final class KernelNetwork: Sendable {
                 if possible.allSatisfy(\.isAttachment) { break }
             }
             if isRepair { try KernelNetwork.correct(desired.networks.flatMap(KernelNetwork.settings)) }
-            try apply(Rulesets.node(ports, networks: desired.networks), to: .node, looks: isRepair)
+            try apply(
+                Rulesets.node(ports, networks: desired.networks, endpoints: desired.endpoints), to: .node,
+                looks: isRepair)
             FlowTracking.adapt()
         }
         try apply(Rulesets.host(ports, locals: desired.locals), to: .host, looks: isRepair)

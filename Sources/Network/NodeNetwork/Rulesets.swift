@@ -304,7 +304,8 @@ enum Rulesets {
     /// The rules of the node's namespace: published ports go to tasks, networks are isolated, and outbound traffic is
     /// masqueraded.
     static func node(
-        _ ports: PortTable, networks: [DesiredNetwork], _ family: AddressFamily = .ipv4
+        _ ports: PortTable, networks: [DesiredNetwork], endpoints: [DesiredEndpoint] = [],
+        _ family: AddressFamily = .ipv4
     ) -> String {
         let uplink = "\"\(NetworkLimits.uplink)\""
         var rules: [String] = []
@@ -322,6 +323,7 @@ enum Rulesets {
             "forward oifname \(uplink) ct state invalid drop",
         ]
         let outward = networks.filter { !$0.isInternal }.map { "\"\($0.bridge)\"" }.sorted()
+        rules += detours(networks, endpoints).map { "forward iifname \(set(outward)) \($0) drop" }
         if !outward.isEmpty {
             rules.append("forward iifname { \(outward.joined(separator: ", ")) } oifname \(uplink) accept")
         }
@@ -351,6 +353,17 @@ enum Rulesets {
                 ("prerouting", chains.prerouting), ("postrouting", chains.postrouting),
                 ("forward", "{ type filter hook forward priority filter; policy drop; }"),
             ] + (family == .ipv4 ? [("oversized", chains.oversized)] : []), rules)
+    }
+
+    /// Matches the packets that a container with a way out has forwarded for its neighbours in an internal network.
+    private static func detours(_ networks: [DesiredNetwork], _ endpoints: [DesiredEndpoint]) -> [String] {
+        let (closed, open) = (networks.filter(\.isInternal), networks.filter { !$0.isInternal })
+        if closed.isEmpty { return [] }
+        let (inner, outer) = (Set(closed.map(\.segment)), Set(open.map(\.segment)))
+        let routers = Set(endpoints.filter { outer.contains($0.segment) }.map(\.task))
+        let own = endpoints.filter { inner.contains($0.segment) && routers.contains($0.task) }
+        return own.compactMap { $0.subnet.flatMap { AddressBlock("\($0)") } }.matches("saddr")
+            .map { "\($0) ip saddr != \(set(own.map(\.address.description)))" }
     }
 
     /// Rules between the host and local networks. Inbound, the host's own traffic is accepted, since its rules block

@@ -60,7 +60,12 @@ extension LaunchConfiguration {
     /// Omits the default network sysctls if the container shares another network namespace.
     private static func parameters(of container: ContainerConfiguration) -> [KeyValue] {
         let isOwn = container.namespaces.network == .own
-        return container.sysctls.sorted { $0.key < $1.key }
+        // VPN servers rely on the forwarding that containers inherit from a machine with Docker. It comes first, because
+        // it overwrites other parameters, such as `net.ipv4.conf.all.forwarding`.
+        let forwarding = KeyValue("net.ipv4.ip_forward", "1")
+        let forwards = isOwn && container.managesNetwork && container.sysctls[forwarding.key] == nil
+        return (forwards ? [forwarding] : [])
+            + container.sysctls.sorted { $0.key < $1.key }
             .filter { isOwn || ContainerDefaults.sysctls[$0.key] != $0.value }
             .map { KeyValue($0.key, $0.value) }
     }

@@ -35,7 +35,7 @@ extension LaunchConfiguration {
 extension ContainerConfiguration {
     private static let tun = LaunchDevice(path: "/dev/net/tun", isBlock: false, major: 10, minor: 200, mode: 0o666)
 
-    private var managesNetwork: Bool { capabilities.memberNames.contains("CAP_NET_ADMIN") }
+    var managesNetwork: Bool { capabilities.memberNames.contains("CAP_NET_ADMIN") }
 
     var tunRules: [DeviceRule] {
         managesNetwork ? [DeviceRule(.character, Self.tun.major, Self.tun.minor, .all)] : []

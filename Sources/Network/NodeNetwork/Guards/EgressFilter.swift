@@ -4,7 +4,7 @@ import Primitives
 /// The rules of the node's namespace for containers with an ``EgressRule``.
 ///
 /// A container can forge its addresses, so the bridge marks its packets by their port. Frames between the containers of
-/// a network never reach the marking hook.
+/// a network never reach the marking hook, so the bridge itself filters those that a neighbour would forward.
 struct EgressFilter: Hashable, Sendable {
     struct Source: Hashable, Sendable {
         /// The service or plain container; empty if unknown.
@@ -14,6 +14,8 @@ struct EgressFilter: Hashable, Sendable {
         var ingress: IPv4Network?
         /// Whether the container runs without the rule on a kernel that cannot filter.
         var isOptional = false
+        /// The link's subnet; nil if unknown.
+        var subnet: IPv4Network?
 
         fileprivate var key: String { "\(name) \(rule)" }
     }
@@ -47,7 +49,7 @@ struct EgressFilter: Hashable, Sendable {
             sources[endpoint.link] = Source(
                 name: task.serviceName.isEmpty ? task.name : task.serviceName, rule: rule,
                 ingress: ingress.first { endpoint.segment == .overlay($0.vni) }?.subnet,
-                isOptional: task.spec.hasOptionalEgress)
+                isOptional: task.spec.hasOptionalEgress, subnet: endpoint.subnet)
         }
         guard closesNodes else { return }
         nodes = (view?.peers ?? []).flatMap { [$0.endpoint] + $0.fallbackEndpoints }
@@ -80,7 +82,9 @@ struct EgressFilter: Hashable, Sendable {
         ]
         var jumps: Set<String> = []
         for (index, kind) in kinds.enumerated() {
-            rules += texts(of: kind, metadata: metadata).map { "rule\(index) \($0)" }
+            // Not `established`: a container could continue the connection of another one by using its address.
+            rules.append("rule\(index) ct direction reply accept")
+            rules += texts(of: kind, metadata: metadata, refusal: RefusedTraffic.verdict).map { "rule\(index) \($0)" }
             for (link, mark) in marks where sources[link]?.rule == kind { jumps.insert("\(mark) : goto rule\(index)") }
         }
         var bridge: [String] = []
@@ -95,32 +99,58 @@ struct EgressFilter: Hashable, Sendable {
             }
         }
         let hooks = ["input", "forward"].map { ($0, "{ type filter hook \($0) priority filter - 1; policy accept; }") }
-        return RefusedTraffic.table(hooks + kinds.indices.map { ("rule\($0)", "") }, rules, recording: "daddr")
-            + Rulesets.table(NetworkLimits.markingTable, hooks, bridge)
+        let chains = hooks + kinds.indices.map { ("rule\($0)", "") }
+        let detours = detours(kinds, metadata: metadata)
+        return RefusedTraffic.table(chains, rules, recording: "daddr")
+            + Rulesets.table(NetworkLimits.markingTable, chains + detours.chains, bridge + detours.rules)
     }
 
-    private func texts(of rule: EgressRule, metadata: [AddressBlock]) -> [String] {
+    /// The bridge's rules for IPv4 packets that a container hands to a neighbour, although their destination is outside
+    /// the subnet. Every neighbour with NET_ADMIN is a router.
+    private func detours(
+        _ kinds: [EgressRule], metadata: [AddressBlock]
+    ) -> (chains: [(String, String)], rules: [String]) {
+        var (chains, rules, jumps): ([(String, String)], [String], [String]) = ([], [], [])
+        for (index, kind) in kinds.enumerated() {
+            // A VLAN tag would hide the destination.
+            if kind.reach == .internet { rules.append("rule\(index) ether type != ip drop") }
+            rules += texts(of: kind, metadata: metadata, refusal: "drop").map { "rule\(index) \($0)" }
+            let own = sources.filter { $0.value.rule == kind }
+            for subnet in Set(own.values.compactMap(\.subnet)).sorted(by: { "\($0)" < "\($1)" }) {
+                let chain = "subnet\(chains.count)"
+                chains.append((chain, ""))
+                rules += ["\(chain) ip daddr \(subnet) accept", "\(chain) goto rule\(index)"]
+                jumps += own.filter { $0.value.subnet == subnet }.map { "\"\($0.key)\" : goto \(chain)" }
+            }
+        }
+        if jumps.isEmpty { return (chains, rules) }
+        // Routers forward no multicast frames.
+        let unicast = "ether daddr & 01:00:00:00:00:00 == 00:00:00:00:00:00"
+        rules.append("forward \(unicast) ether type { ip, 0x8100, 0x88a8 } iifname vmap \(Rulesets.set(jumps))")
+        return (chains, rules)
+    }
+
+    private func texts(of rule: EgressRule, metadata: [AddressBlock], refusal: String) -> [String] {
         func to(_ blocks: [AddressBlock], _ rest: String) -> [String] {
             blocks.matches("daddr").map { "\($0) \(rest)" }
         }
-        // Not `established`: a container could continue the connection of another one by using its address.
-        var texts = ["ct direction reply accept"]
+        var texts: [String] = []
         // Some providers' name servers have the address of the metadata service.
         if rule != EgressRule(.nothing) { texts += to(metadata, "meta l4proto { tcp, udp } th dport 53 accept") }
-        texts += to(metadata, rule.opensMetadata ? "accept" : RefusedTraffic.verdict)
+        texts += to(metadata, rule.opensMetadata ? "accept" : refusal)
         for destination in rule.destinations {
             let kinds = destination.transport?.word ?? RefusedTraffic.protocols
             let ports = destination.portsText.map { "meta l4proto \(kinds) th dport \($0) " } ?? ""
             texts += to([destination.block], ports + "accept")
         }
         switch rule.reach {
-        case .nothing: texts.append(RefusedTraffic.verdict)
+        case .nothing: texts.append(refusal)
         case .internet:
-            texts.append("ip daddr \(Self.privateIPv4) \(RefusedTraffic.verdict)")
-            texts.append("ip6 daddr != \(Self.publicIPv6) \(RefusedTraffic.verdict)")
+            texts.append("ip daddr \(Self.privateIPv4) \(refusal)")
+            texts.append("ip6 daddr != \(Self.publicIPv6) \(refusal)")
             // Applications call each other by their public host names, as for a login.
             texts += to(nodes, "tcp dport \(Rulesets.set(doorPorts.sorted().map { "\($0)" })) accept")
-            texts += to(nodes + lans, RefusedTraffic.verdict)
+            texts += to(nodes + lans, refusal)
         case .allButMetadata, .everything: break
         }
         return texts

@@ -49,6 +49,20 @@ import Testing
         #expect(filter.marks["a"].map { $0 + 1 } == filter.marks["b"] && filter.marks["b"] == filter.marks["c"])
     }
 
+    @Test func theBridgeAppliesARuleToWhatANeighbourWouldForward() {
+        var filter = EgressFilter()
+        for (link, subnet) in ["a": "10.1.0.0/24", "b": "10.1.0.0/24", "c": "10.2.0.0/24"] {
+            filter.sources[link] = EgressFilter.Source(
+                name: link, rule: EgressRule(.nothing), subnet: IPv4Network(subnet))
+        }
+        let rules = filter.ruleset(metadata: []).split(separator: "\n").filter { $0.hasPrefix("add rule bridge") }
+        let ends = [
+            "rule0 drop", "subnet0 ip daddr 10.1.0.0/24 accept", "subnet1 ip daddr 10.2.0.0/24 accept",
+            "subnet1 goto rule0", #"{ "a" : goto subnet0, "b" : goto subnet0, "c" : goto subnet1 }"#,
+        ]
+        for end in ends { #expect(rules.contains { $0.hasSuffix(end) }, "\(end)") }
+    }
+
     @Test func theUsualMetadataAddressesCanBeRead() throws {
         #expect(try AddressBlock.list(NetworkLimits.metadataAddresses).matches("daddr").count == 2)
     }
