@@ -50,6 +50,8 @@ enum WorkerLimits {
     static let hostsBytes = 1 << 20
     /// Polling interval while waiting for a container to be unpaused.
     static let unpausePollInterval = Duration.seconds(1)
+    /// Interval between reads of the node's resolv.conf, for each container in the host's network.
+    static let resolverPollInterval = Duration.seconds(5)
     /// The initial and the maximum polling interval while a task that has to stop still has requests of the front door.
     static let firstRequestPollInterval = Duration.milliseconds(10)
     static let maxRequestPollInterval = Duration.milliseconds(250)

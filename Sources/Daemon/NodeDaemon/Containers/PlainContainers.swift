@@ -241,9 +241,13 @@ actor PlainContainers {
 
     private func watch(_ id: ContainerID, _ process: Container) {
         watches[id] = Task {
-            let policy = kept[id].flatMap { try? maker.task($0) }.map { OutOfMemoryPolicy($0.spec) }
+            let spec = kept[id].flatMap { try? maker.task($0) }?.spec
+            let policy = spec.map { OutOfMemoryPolicy($0) }
             let scoring = Task { await policy?.follow(process) }
             defer { scoring.cancel() }
+            let dns = kept[id].map { LocalNetworks.Mode($0.definition) } == .host ? spec?.container.dns : nil
+            let resolving = Task { if let dns { await maker.host.followResolverOfNode(in: process, dns) } }
+            defer { resolving.cancel() }
             let end: ContainerExit
             do {
                 end = .init(

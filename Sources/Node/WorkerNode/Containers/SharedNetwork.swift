@@ -2,6 +2,8 @@ public import ClusterModel
 public import ContainerRuntime
 import LaunchProtocol
 import LinuxSystem
+import Logging
+import Primitives
 
 /// Containers without a network of their own.
 extension ContainerConfiguration {
@@ -33,5 +35,42 @@ extension ContainerConfiguration {
 
     public static var hostnameOfNode: String { text("/proc/sys/kernel/hostname").filter { !$0.isWhitespace } }
 
-    private static func text(_ path: String) -> String { (try? File.readText(path)) ?? "" }
+    fileprivate static func text(_ path: String) -> String { (try? File.readText(path)) ?? "" }
+}
+
+/// Decides when the resolv.conf of a container in the host's network follows the node's.
+struct NodeResolverCopy {
+    let dns: DNSConfig
+    /// The container's file as swarmd has last seen or written it; nil until it has equalled the node's.
+    private(set) var written: String?
+
+    /// The container's new file. One that its program has edited stays, unless it has no name server.
+    mutating func updated(_ present: String, node: String) -> String {
+        func hasServer(_ text: String) -> Bool { text.split(separator: "\n").contains { $0.hasPrefix("nameserver") } }
+        let wanted = dns.text(over: node)
+        // A DHCP client may empty the node's file for a moment.
+        guard present == wanted || hasServer(wanted) && (present == written || !hasServer(present)) else {
+            return present
+        }
+        written = wanted
+        return wanted
+    }
+}
+
+extension ContainerHost {
+    /// Passes changes of the node's resolv.conf on to a container in the host's network, until the task is cancelled.
+    public func followResolverOfNode(in container: Container, _ dns: DNSConfig) async {
+        var copy = NodeResolverCopy(dns: dns)
+        var known: String?
+        repeat {
+            let node = ContainerConfiguration.text("/etc/resolv.conf")
+            if node == known { continue }
+            known = node
+            do throws(Failure) {
+                try OwnHostLines.rewrite(in: runtime.folder(of: container.id), "resolv.conf") {
+                    copy.updated($0, node: node)
+                }
+            } catch { log.warning("container \(container.id) keeps its former name servers: \(error)") }
+        } while (try? await PollTimer.wait(WorkerLimits.resolverPollInterval)) != nil
+    }
 }

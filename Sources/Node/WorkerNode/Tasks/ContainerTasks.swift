@@ -293,6 +293,10 @@ public final class ContainerTasks: Sendable {
         let (container, record) = try find(id)
         let scoring = Task { [policy = OutOfMemoryPolicy(record.task.spec)] in await policy.follow(container) }
         defer { scoring.cancel() }
+        let resolving = Task { [host, spec = record.task.spec] in
+            if spec.predefinedNetwork == .host { await host.followResolverOfNode(in: container, spec.container.dns) }
+        }
+        defer { resolving.cancel() }
         // Emit the `die` event before the unmounts, which may wait for a volume plugin. An error is ignored here,
         // because `awaitEnd` throws it again.
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
