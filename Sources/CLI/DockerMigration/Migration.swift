@@ -128,12 +128,15 @@ struct Migration {
             }
             Console.line("Stopping \(names) \(journal.record.sourceTitle)")
             try await stopOnDocker(&journal)
+            let stoppedAt = LocalTime.now
             if phase == .stopping {
                 try await copyVolumesHere(&journal, sides)
+                try await requireStopped(journal.record, since: stoppedAt)
                 try await journal.enter(.starting, here.manager)
             }
             Console.line("Starting \(names) here")
             let end = isOfCompose ? try await deploy(stacks, &journal, sides) : try await startHere(&journal)
+            try await requireStopped(journal.record, since: stoppedAt)
             await removeEmptyImages()
             try await journal.enter(.moved, here.manager)
             let time = isNew ? ", \(Humanize.seconds(end - start)) after the stop" : ""

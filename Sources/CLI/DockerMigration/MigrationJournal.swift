@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import FoundationEssentials
+import Primitives
 import SwarmClient
 
 /// The journal of a take-over. It is a config of this cluster, so that any client can finish or undo the run: the
@@ -12,17 +13,30 @@ struct MigrationJournal {
     /// A random value that changes the config's version even if the phase stays.
     private static let runLabel = OwnLabel.migrationRun.name
 
-    let record: MigrationRecord
+    private(set) var record: MigrationRecord
     private(set) var phase: MigrationPhase
     private var config: Docker.Payload
 
     var id: String { config.ID }
+    var name: String { config.Spec.Name ?? id }
+    /// The time of its last step.
+    var updatedAt: Timestamp { Timestamp(rfc3339: config.UpdatedAt) ?? .zero }
     private var returns: Int { config.Spec.Labels?[Self.returnsLabel].flatMap { Int($0) } ?? 0 }
 
     /// Returns the name under which `--back` keeps the former content of one of Docker's volumes.
     func asideName(of volume: MigrationRecord.Volume) -> String {
         let time = config.CreatedAt.prefix(19).filter { $0.isNumber || $0 == "T" }
         return "\(volume.dockerName)-aside-\(time)" + (returns == 0 ? "" : "-\(returns + 1)")
+    }
+
+    /// Returns the journal with the anonymous volumes that Compose's containers have now.
+    func following(_ docker: MigrationCluster) -> MigrationJournal {
+        var copy = self
+        for (index, volume) in record.volumes.enumerated() {
+            copy.record.volumes[index].dockerName =
+                record.compose?.successor(of: volume.dockerName, docker) ?? volume.dockerName
+        }
+        return copy
     }
 
     static func all(among configs: [Docker.Payload]) throws -> [MigrationJournal] {

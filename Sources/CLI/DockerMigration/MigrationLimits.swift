@@ -19,6 +19,6 @@ enum MigrationLimits {
     static let estimatedRestartSeconds: Int64 = 20
     /// The room that has to remain after all copies.
     static let spareBytes: Int64 = 500_000_000
-    /// The size up to which a unit or cron job is searched for `docker compose up`.
-    static let starterBytes = 1 << 20
+    /// The size up to which a unit or cron job is searched for Docker's commands.
+    static let jobFileBytes = 1 << 20
 }

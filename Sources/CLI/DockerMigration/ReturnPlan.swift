@@ -15,9 +15,11 @@ struct ReturnPlan {
         let (docker, here) = (sides.docker, sides.here)
         let services = here.services.filter { record.stacks.contains($0.migrationStack) }
         obstacles = here.ties(of: Set(record.stacks), ignoring: companions.subtracting(record.stacks))
-            .compactMap { $0.obstacle(splitsNetworks: splitsNetworks) }
+            .compactMap {
+                record.compose == nil ? $0.obstacle(splitsNetworks: splitsNetworks) : "\($0): separate them first"
+            }
         obstacles +=
-            record.compose?.obstaclesToReturn(of: record, sides)
+            record.compose?.obstaclesToReturn(sides)
             ?? record.services.filter { entry in !entry.isFinished && !docker.services.contains { $0.ID == entry.id } }
             .map { "Docker's service \($0.name) was removed" }
         for volume in record.volumes { check(volume, sides) }

@@ -2,8 +2,8 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
-/// Compares a container of Compose with a service's spec. The result names settings and never their values, which may be
-/// passwords. Pure.
+/// Compares a container of Compose with a service's spec. The result names settings, but no value that may be a
+/// password. Pure.
 struct ComposeDifferences {
     let container: Docker.Container
     /// The settings of the container's image, which Docker has merged into the container's own.
@@ -11,6 +11,8 @@ struct ComposeDifferences {
     let spec: ServiceSpec
     /// The targets of the service's secrets and configs, which Compose provides as binds.
     let fileTargets: [String]
+    /// The names of the service's networks.
+    var networks: [String] = []
 
     private var own: ContainerSpec { spec.task.container }
     private var config: Docker.ContainerConfig { container.Config }
@@ -22,8 +24,22 @@ struct ComposeDifferences {
             + (hasSameCommand ? [] : ["command"]) + Self.keys("volumes", containerMounts, specMounts)
     }
 
-    /// - Parameter networks: the names of the service's networks.
-    func all(networks: [String]) -> [String] {
+    var summary: String? {
+        all.isEmpty ? nil : "container \(container.name) differs from its files in " + all.joined(separator: ", ")
+    }
+
+    /// The mounts at which the service would miss the container's data. No option accepts these.
+    var lostData: [String] {
+        let mounted = specMounts
+        let written = containerMounts.filter { !$1.hasSuffix(":ro") && mounted[$0]?.replacing(":ro", with: "") != $1 }
+        let replaced = container.Mounts.filter { $0.isAnonymous && mounted[$0.Destination.plainPath] != nil }
+        return (written.map { "\($0) in \($1)" } + replaced.map { "\($0.Destination) in an anonymous volume" }).sorted()
+            .map {
+                "container \(container.name) keeps \($0), which its files do not mount there: make the files say so"
+            }
+    }
+
+    private var all: [String] {
         let capabilities = { (names: [String]) in Set(names.map { $0.uppercased().replacing("CAP_", with: "") }) }
         let hosts = Set(
             (host.ExtraHosts ?? []).map { entry in

@@ -13,8 +13,10 @@ struct ComposePlan {
     struct Image: Hashable {
         /// Docker's description.
         var original: Docker.Image
-        /// The tag that it gets here.
+        /// The tag that it gets here, unless it is pinned.
         var name: String
+        /// The files' name with the digest under which Docker has pulled it. Only that names it on every node.
+        var pinned: String?
         /// Whether it goes to the cluster's registry, like any image that a stack builds and names without a registry.
         var isPushed: Bool
     }
@@ -26,15 +28,11 @@ struct ComposePlan {
     private(set) var stacks: [StackPlan] = []
     private(set) var notes: [String] = []
     private(set) var obstacles: [String] = []
-    private(set) var compose: ComposeRecord {
-        get { record.compose ?? blank }
-        set { record.compose = newValue }
-    }
+    private(set) var compose: ComposeRecord
 
-    private let blank: ComposeRecord
     private let sides: SpecTranslation
     private let sizes: [String: Int64]
-    private var node: String { blank.node }
+    private var node: String { compose.node }
     private var docker: MigrationCluster.Machine { sides.docker.machines[node] ?? MigrationCluster.Machine() }
     private var here: MigrationCluster.Machine { sides.here.machines[node] ?? MigrationCluster.Machine() }
 
@@ -42,7 +40,7 @@ struct ComposePlan {
     ///   - blank: a record without projects.
     ///   - sizes: the bytes in Docker's volumes, by name.
     init(_ projects: [ComposeProject], _ blank: ComposeRecord, _ sides: SpecTranslation, sizes: [String: Int64]) {
-        (self.blank, self.sides, self.sizes) = (blank, sides, sizes)
+        (compose, self.sides, self.sizes) = (blank, sides, sizes)
         record = MigrationRecord(swarm: "compose", stacks: projects.map(\.name).sorted(), compose: blank)
         obstacles = sides.docker.ties(of: Set(record.stacks)).map { "\($0): name both" }
         for project in projects {
@@ -54,27 +52,25 @@ struct ComposePlan {
         }
         addNetworks()
         checkOtherContainers()
+        record.compose = compose
         var seen: Set<String> = []
         (obstacles, notes) = (obstacles.filter { seen.insert($0).inserted }, notes.filter { seen.insert($0).inserted })
     }
 
-    /// Returns a line for each container that the files no longer describe.
-    static func differences(of plan: StackPlan, _ docker: MigrationCluster) -> [String] {
-        let containers = docker.projectContainers.filter { $0.project == plan.name }
-        return containers.compactMap { container in
+    /// Compares each container with its service.
+    static func comparisons(of plan: StackPlan, _ docker: MigrationCluster) -> [ComposeDifferences] {
+        docker.projectContainers.filter { $0.project == plan.name }.compactMap { container in
             guard let service = plan.services.first(where: { $0.spec.name == container.serviceName }),
                 let image = docker.machines[docker.manager]?.images[container.Image]
             else { return nil }
-            let settings = ComposeDifferences(
+            return ComposeDifferences(
                 container: container, image: image.Config, spec: service.spec,
-                fileTargets: (service.secrets + service.configs).map(\.target)
-            ).all(networks: service.networks.map(\.network))
-            return settings.isEmpty
-                ? nil : "container \(container.name) differs from its files in " + settings.joined(separator: ", ")
+                fileTargets: (service.secrets + service.configs).map(\.target),
+                networks: service.networks.map(\.network))
         }
     }
 
-    static let adviceOnDifferences =
+    private static let adviceOnDifferences =
         "to keep the containers' settings, correct the files, or put the variables into .env. To take the files' "
         + "settings, run `docker compose up -d` first, or add --force"
 
@@ -90,7 +86,9 @@ struct ComposePlan {
                 "stack \(plan.name) exists here already. If the project is the one to keep, run `swarmctl stack rm \(plan.name)`"
             )
         }
-        var differences = Self.differences(of: plan, sides.docker)
+        let comparisons = Self.comparisons(of: plan, sides.docker)
+        obstacles += comparisons.flatMap(\.lostData)
+        var differences = comparisons.compactMap(\.summary)
         for service in plan.services {
             let own = containers.filter { $0.serviceName == service.spec.name }
             let count = UInt64(own.count(where: \.State.Running))
@@ -112,6 +110,9 @@ struct ComposePlan {
             if container.State.Running {
                 obstacles.append(
                     "container \(container.name) is not in the files of \(plan.name): add its service, or stop it")
+            } else if !container.volumes.isEmpty {
+                notes.append(
+                    "container \(container.name) is stopped, and in no active profile: its own volumes stay behind")
             }
         }
     }
@@ -136,7 +137,9 @@ struct ComposePlan {
         compose.containers += containers.map { ComposeRecord.Container($0, wave: 2 * depth + (hasData ? 0 : 1)) }
         compose.services[name] = taken
         let homes = hasData ? [MigrationRecord.Place(docker: node, here: node)] : []
-        record.services.append(MigrationRecord.Service(id: name, name: name, homes: homes))
+        record.services.append(
+            MigrationRecord.Service(
+                id: containers.first?.Id.prefix(Self.idDigits).description ?? service.key, name: name, homes: homes))
         if taken.isIdle {
             notes.append("service \(name) does not run, and has no replicas until its settings or image change")
         }
@@ -164,21 +167,27 @@ struct ComposePlan {
     private mutating func addImage(of container: Docker.Container, _ service: ServicePlan) -> String {
         let wanted = service.spec.task.container.image
         guard let original = docker.images[container.Image] else {
-            obstacles.append("the image of container \(container.name) was removed: run `docker compose up -d` first")
+            if container.State.Running {
+                obstacles.append(
+                    "the image of container \(container.name) was removed: run `docker compose up -d --force-recreate \(container.service)` first"
+                )
+            }
             return wanted
         }
-        if here.images[wanted]?.isAlike(original) == true, service.build == nil { return wanted }
         // An archive loses the digest, and other services may rely on the image that a tag means here.
         let isTaken =
             wanted.contains("@") || here.images[wanted]?.isAlike(original) == false
             || images.contains {
                 TaggedImage($0.name).name == TaggedImage(wanted).name && $0.original.Id != original.Id
             }
-        let tag = "compose-" + original.Id.trimmingPrefix("sha256:").prefix(Self.idDigits)
-        let name = isTaken ? ImageText.split(ImageText.withoutDigest(wanted)).repository + ":" + tag : wanted
-        if isTaken { notes.append("the running image of \(wanted) is named \(name) here") }
-        let image = Image(
-            original: original, name: name, isPushed: service.build != nil && !RegistryAccount.namesRegistry(name))
+        let repository = ImageText.split(ImageText.withoutDigest(wanted)).repository
+        let name =
+            isTaken ? "\(repository):compose-\(original.Id.trimmingPrefix("sha256:").prefix(Self.idDigits))" : wanted
+        let digest = original.RepoDigests.map(TaggedImage.init).first { $0.name == TaggedImage(repository).name }?
+            .digest
+        let pinned = wanted.contains("@") ? wanted : digest.map { "\(wanted)@\($0)" }
+        let isPushed = service.build != nil && !RegistryAccount.namesRegistry(name)
+        let image = Image(original: original, name: name, pinned: isPushed ? nil : pinned, isPushed: isPushed)
         if !images.contains(image) { images.append(image) }
         return name
     }
@@ -322,5 +331,6 @@ extension ComposeRecord.Container {
         self.init(
             id: container.Id, name: container.name, wasRunning: container.State.Running,
             restartPolicy: container.HostConfig.RestartPolicy ?? Docker.ContainerRestartPolicy(Name: "no"), wave: wave)
+        for mount in container.Mounts where mount.isAnonymous { anonymousVolumes[mount.Destination] = mount.Name }
     }
 }

@@ -31,6 +31,13 @@ extension ComposeProject {
                     "cannot find \(source.files.first { !exists($0) } ?? "its files"). If they have moved, or a console "
                         + "such as Portainer keeps them, name copies with -c and --env-file")
             }
+            // The profile of a tool that ran once may have others, such as a restore, which must not start by a change.
+            try await source.findProfiles(of: Set(containers.filter(\.State.Running).map(\.service)), engine)
+            if let files = try? await source.plan(engine) {
+                plan = .success(files)
+                return
+            }
+            // A running service may depend on one that has ended.
             try await source.findProfiles(of: Set(containers.map(\.service)), engine)
             plan = .success(try await source.plan(engine))
         } catch { plan = .failure(error as? CommandFailure ?? CommandFailure("\(error)")) }
@@ -75,10 +82,8 @@ extension Docker.Container {
     var number: Int { Config.Labels?[ComposeLabels.number].flatMap { Int($0) } ?? 0 }
     /// The name of its service in this cluster.
     var serviceName: String { "\(project)_\(ServiceKeys.name(for: service))" }
-    var networks: Set<String> { Set(NetworkSettings.Networks.keys.filter { !Self.predefinedNetworks.contains($0) }) }
+    var networks: Set<String> { Set(NetworkSettings.Networks.keys.filter { PredefinedNetwork(rawValue: $0) == nil }) }
     var volumes: Set<String> { Set(Mounts.filter { $0.mountType == "volume" }.compactMap(\.Name)) }
-
-    private static let predefinedNetworks = ["bridge", "host", "none"]
 }
 
 extension Docker.MountPoint {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import Primitives
 import StackClient
 import SwarmCommands
 
@@ -15,6 +16,8 @@ struct ComposeRecord: Codable, Hashable {
         var restartPolicy: Docker.ContainerRestartPolicy
         /// Containers start in ascending waves, and stop in descending ones.
         var wave: Int
+        /// Their names, by target.
+        var anonymousVolumes: [String: String] = [:]
         /// Its settings in ``ComposeRecord/removedNetworks``, by their names.
         var endpoints: [String: Docker.EndpointSettings] = [:]
     }
@@ -45,6 +48,14 @@ struct ComposeRecord: Codable, Hashable {
         return Set(changed.map { $0[0] }).sorted()
     }
 
+    /// Returns the names of the containers that run, or have started since that time.
+    func containers(startedSince time: Timestamp, _ docker: MigrationCluster) -> [String] {
+        docker.projectContainers.filter { container in
+            projects.contains { $0.name == container.project }
+                && (container.State.Running || Timestamp(rfc3339: container.State.StartedAt) ?? .zero > time)
+        }.map(\.name)
+    }
+
     /// Returns the files' plan with the take-over's additions.
     ///
     /// - Parameter pin: confines the tasks to the node with their data and images.
@@ -62,18 +73,22 @@ struct ComposeRecord: Codable, Hashable {
 
     // MARK: Returning
 
-    func obstaclesToReturn(of record: MigrationRecord, _ sides: SpecTranslation) -> [String] {
+    /// Returns the volume that a container has in place of an anonymous one, after `docker compose down` and `create`.
+    func successor(of volume: String, _ docker: MigrationCluster) -> String? {
+        for entry in containers {
+            guard let target = entry.anonymousVolumes.first(where: { $0.value == volume })?.key else { continue }
+            let mounts = docker.projectContainers.first { $0.name == entry.name }?.Mounts
+            return mounts?.first { $0.Destination == target && $0.isAnonymous }?.Name
+        }
+        return nil
+    }
+
+    func obstaclesToReturn(_ sides: SpecTranslation) -> [String] {
         let present = sides.docker.projectContainers
         var obstacles = containers.filter { entry in entry.wasRunning && !present.contains { $0.name == entry.name } }
             .map {
                 "container \($0.name) was removed: `docker compose create` in its project's folder creates it again"
             }
-        if obstacles.isEmpty {
-            obstacles = record.volumes.filter { volume in !present.contains { $0.volumes.contains(volume.dockerName) } }
-                .map {
-                    "no container mounts the volume \($0.dockerName) any more, so none would get the data of \($0.name)"
-                }
-        }
         for service in sides.here.services where services[service.name]?.isSticky == true {
             for other in Set(sides.here.liveTasks(of: service.ID).compactMap(\.NodeID)).sorted() where other != node {
                 obstacles.append(

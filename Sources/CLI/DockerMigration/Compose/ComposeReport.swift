@@ -11,10 +11,7 @@ extension ComposePlan {
     private var volumeBytes: Int64 { record.copies.compactMap(\.bytes).reduce(0, +) }
 
     /// A loaded image is stored both packed and unpacked.
-    var neededBytes: Int64 {
-        volumeBytes + (compose.isOwnDaemon ? 0 : 2 * images.map(\.original.Size).reduce(0, +))
-            + MigrationLimits.spareBytes
-    }
+    var copiedBytes: Int64 { volumeBytes + (compose.isOwnDaemon ? 0 : 2 * images.map(\.original.Size).reduce(0, +)) }
 
     var downtime: String {
         let seconds = MigrationLimits.estimatedRestartSeconds + volumeBytes / MigrationLimits.estimatedBytesPerSecond
@@ -23,8 +20,10 @@ extension ComposePlan {
             + (unknown.isEmpty ? "" : ", and more for \(unknown), whose size is unknown")
     }
 
-    /// - Parameter obstacles: all of them, also the plan's own.
-    func report(_ obstacles: [String]) -> String {
+    /// - Parameters:
+    ///   - obstacles: all of them, also the plan's own.
+    ///   - jobs: see ``ComposeJobs/warnings(about:)``.
+    func report(_ obstacles: [String], jobs: [String] = []) -> String {
         let names = record.stacks.joined(separator: " ")
         let projects = compose.projects.map { source in
             let keys = stacks.first { $0.name == source.name }?.services.map(\.key) ?? []
@@ -39,7 +38,7 @@ extension ComposePlan {
                 record.copies.map { "volume \($0.name)" + ($0.bytes.map { " (\(Humanize.size($0)))" } ?? "") }
             ),
             ("Used in place", binds.sorted()), ("Downtime", stacks.isEmpty ? [] : [downtime]),
-            ("Differences", notes), ("Obstacles", obstacles),
+            ("Differences", notes + jobs), ("Obstacles", obstacles),
             ("To take it over", obstacles.isEmpty ? ["swarmctl migrate compose --take-over \(names)"] : []),
         ]
         return MigrationReport.paragraphs(sections).joined(separator: "\n")
@@ -48,18 +47,15 @@ extension ComposePlan {
 
 extension ComposeRecord {
     /// Says how to go on after a take-over.
-    ///
-    /// - Parameters:
-    ///   - services: those of the stacks.
-    ///   - starters: the files that run `docker compose up` on this machine.
-    func ending(_ services: [Docker.Service], dockerFolder: String, starters: [String]) -> String {
+    func ending(_ services: [Docker.Service], dockerFolder: String, jobs: [String]) -> String {
         var lines =
             ["", "To deploy the next change with the images that run now:"] + projects.map { "  " + $0.deployCommand }
-        lines.append(
-            "Add --build for changed code. Without --resolve-image, services get the newest images of their tags.")
-        lines.append(
-            "\nDo not run `docker compose up` for these files again: it would start a second copy on the same folders.")
-        lines += starters.map { "WARNING: \($0) runs `docker compose up`. Disable it if it is for these files." }
+        lines += [
+            "Add --build for changed code. Without --resolve-image, services get the newest images of their tags.", "",
+            "Do not use `docker compose` with these files again: `up` and `run` would start a second copy on the same folders.",
+            "Scripts with `docker exec`, such as backups, need `swarmctl exec` now.",
+        ]
+        lines += jobs.map { "WARNING: " + $0 }
         guard !isOwnDaemon else { return lines.joined(separator: "\n") }
         lines.append("Docker keeps its stopped containers and its volumes. Without Docker, `--back` no longer works.")
         for service in services {
@@ -72,29 +68,29 @@ extension ComposeRecord {
     }
 }
 
-/// Finds the units and cron jobs that start Compose's projects.
-enum ComposeStarters {
+/// Finds the units and cron jobs that use Compose or its containers.
+enum ComposeJobs {
     private static let folders = [
         "/etc/systemd/system", "/etc/cron.d", "/etc/cron.hourly", "/etc/cron.daily", "/etc/cron.weekly",
         "/var/spool/cron/crontabs",
     ]
 
-    static func find() -> [String] {
+    static func warnings(about compose: ComposeRecord) -> [String] {
         let paths = folders.flatMap { folder in
             ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted().map { "\(folder)/\($0)" }
         }
         return (paths + ["/etc/crontab", "/etc/rc.local"]).filter { path in
-            let bytes = (try? InputFile.bytes(path, limit: MigrationLimits.starterBytes)) ?? []
-            return startsProject(String(decoding: bytes, as: UTF8.self))
-        }
+            let bytes = (try? InputFile.bytes(path, limit: MigrationLimits.jobFileBytes)) ?? []
+            return usesContainers(String(decoding: bytes, as: UTF8.self), named: compose.containers.map(\.name))
+        }.map { "\($0) runs `docker compose`, or names a container. Change or disable it if it is for this project" }
     }
 
-    static func startsProject(_ text: String) -> Bool {
-        text.split(separator: "\n").contains { line in
-            let words = line.split { $0.isWhitespace || "'\";".contains($0) }
+    static func usesContainers(_ text: String, named names: [String]) -> Bool {
+        let signs = Set(names + ["compose"])
+        return text.split(separator: "\n").contains { (line: Substring) -> Bool in
+            let words: [String] = line.split { $0.isWhitespace || "=/'\";".contains($0) }.map(String.init)
             guard words.first?.hasPrefix("#") == false else { return false }
-            let rest = words.drop { $0 != "compose" && !$0.hasSuffix("docker-compose") }
-            return rest.contains { ["up", "start", "restart"].contains($0) }
+            return words.contains("docker-compose") || !signs.isDisjoint(with: words.drop { $0 != "docker" })
         }
     }
 }

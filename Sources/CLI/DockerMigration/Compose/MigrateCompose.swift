@@ -132,7 +132,8 @@ struct MigrateCompose: EngineCommand {
                     "the daemon that ran \(journal.record.stacks.joined(separator: " ")) was not found: start it, or name it with --from"
                 )
             }
-            return (journal: journal, source: source)
+            try check(journal, source)
+            return (journal: back ? journal.following(source.sides.docker) : journal, source: source)
         }
         let interruption = await CommandInterruption {
             "interrupted. Repeat the command to finish it; `swarmctl migrate compose` shows how far it has come"
@@ -156,6 +157,26 @@ struct MigrateCompose: EngineCommand {
             try await end(journal.record, source)
         }
         for (source, names) in chosen { try await takeOver(names, source) }
+    }
+
+    /// Refuses a journal that the user has overtaken by hand.
+    private func check(_ journal: MigrationJournal, _ source: Source) throws {
+        let (record, names) = (journal.record, journal.record.stacks.joined(separator: " "))
+        let forget =
+            "To keep Compose's data, run `swarmctl stack rm \(names)`, `swarmctl config rm \(journal.name)`, and "
+            + "`docker compose up -d --force-recreate`"
+        if takeOver, journal.phase == .moved {
+            guard !source.sides.here.services.contains(where: { record.stacks.contains($0.migrationStack) }) else {
+                return
+            }
+            throw CommandFailure(
+                "\(names) was taken over, and then removed. Deploy it again, or return its data with --back. \(forget)")
+        }
+        let started = record.compose?.containers(startedSince: journal.updatedAt, source.sides.docker) ?? []
+        if force || started.isEmpty || record.copies.isEmpty || !journal.phase.hasDataHere { return }
+        throw CommandFailure(
+            "nothing was changed: \(started.joined(separator: ", ")) ran after the volumes were copied, so both sides may "
+                + "have new data. To keep the stack's data, add --force. \(forget)")
     }
 
     private func plan(_ names: [String], _ source: Source, sizes: [String: Int64]) async throws -> (
@@ -192,14 +213,14 @@ struct MigrateCompose: EngineCommand {
         var paragraphs = MigrationReport.paragraphs([("Migrations under way or done", states)])
         var isRefused = false
         for (source, names) in chosen {
-            let sizes = try await source.migration.volumeSizes()
+            let sizes = try await source.migration.volumeSizes(on: source.migration.docker)
             let groups = source.sides.docker.groups(ignoring: []).map { $0.filter(names.contains) }.filter {
                 !$0.isEmpty
             }
             let single = names.filter { !groups.joined().contains($0) }.map { [$0] }
             for group in (groups + single).sorted(by: { $0[0] < $1[0] }) {
                 let (plan, obstacles) = try await plan(group, source, sizes: sizes)
-                paragraphs.append(plan.report(obstacles))
+                paragraphs.append(plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose)))
                 if !obstacles.isEmpty { isRefused = true }
             }
         }
@@ -209,7 +230,8 @@ struct MigrateCompose: EngineCommand {
 
     private func takeOver(_ names: [String], _ source: Source) async throws {
         let migration = source.migration
-        let (plan, obstacles) = try await plan(names, source, sizes: try await migration.volumeSizes())
+        let (plan, obstacles) = try await plan(
+            names, source, sizes: try await migration.volumeSizes(on: migration.docker))
         try Migration.refuse(obstacles, "nothing was changed")
         for note in plan.notes { Console.error("NOTE: " + note) }
         Console.line("The downtime will be \(plan.downtime)")
@@ -227,12 +249,20 @@ struct MigrateCompose: EngineCommand {
             record.stacks.contains($0.migrationStack)
         }
         let folder = try await source.migration.docker.manager.get(["info"], as: Docker.Info.self).DockerRootDir
-        Console.line(compose.ending(services, dockerFolder: folder, starters: ComposeStarters.find()))
+        Console.line(compose.ending(services, dockerFolder: folder, jobs: ComposeJobs.warnings(about: compose)))
     }
 
     private func giveBack(_ named: [(journal: MigrationJournal, source: Source)], others: [String]) async throws {
         for name in others { Console.line("\(name) was not taken over: there is nothing to return") }
-        let objections = named.flatMap { $1.migration.objections(to: $0, $1.sides, companions: Set(projects)) }
+        var objections: [String] = []
+        for (journal, source) in named {
+            objections += source.migration.objections(to: journal, source.sides, companions: Set(projects))
+            guard journal.phase == .moved, !journal.record.copies.isEmpty else { continue }
+            // Docker keeps its former data aside, and gets the stack's.
+            let sizes = try await source.migration.volumeSizes(on: source.migration.here)
+            let bytes = journal.record.copies.compactMap { sizes[$0.name] }.reduce(0, +)
+            objections += try await source.migration.lackOfRoom(for: bytes, on: source.migration.docker)
+        }
         try Migration.refuse(objections, "nothing was changed")
         for (journal, source) in named {
             if dryRun {

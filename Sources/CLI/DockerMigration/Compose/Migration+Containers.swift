@@ -1,4 +1,5 @@
 import DockerSchema
+import Primitives
 import StackClient
 import SwarmClient
 import SwarmCommands
@@ -37,6 +38,16 @@ extension Migration {
                 )
             }
         }
+    }
+
+    /// A unit with `Restart=always` starts its project again.
+    func requireStopped(_ record: MigrationRecord, since time: Timestamp) async throws {
+        guard let names = try await record.compose?.containers(startedSince: time, readProjects().docker),
+            !names.isEmpty
+        else { return }
+        throw CommandFailure(
+            "another program has started \(names.joined(separator: ", ")) again: disable the unit or job that runs `docker compose up`"
+        )
     }
 
     /// The exit code after SIGKILL.

@@ -2,25 +2,25 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Glibc
+import LinuxSystem
 import StackClient
 import SwarmClient
 import SwarmCommands
 
 /// The steps by which Compose's projects become stacks. The journal's phases are those of ``Migration``.
 extension Migration {
-    /// - Parameter images: the names to look up on this cluster's node.
-    func readProjects(images: Set<String> = []) async throws -> SpecTranslation {
-        let cluster = try await here.read(images: images)
+    func readProjects() async throws -> SpecTranslation {
+        let cluster = try await here.read(images: [])
         guard let node = cluster.nodes.first(where: { $0.ID == cluster.manager }) else {
             throw CommandFailure("the daemon at \(here.manager.address) is not a node of its cluster")
         }
         return SpecTranslation(docker: try await docker.readProjects(on: node), here: cluster, renamedNodes: [:])
     }
 
-    /// Returns the bytes in Docker's volumes, by name.
-    func volumeSizes() async throws -> [String: Int64] {
+    /// Returns the bytes in a side's volumes, by name.
+    func volumeSizes(on side: MigrationSide) async throws -> [String: Int64] {
         // Version 1.52 of the API has moved the list.
-        let usage = try await docker.manager.get(
+        let usage = try await side.manager.get(
             ["system", "df"], [("type", "volume"), ("verbose", "1")], as: JSONValue.self)
         guard case .array(let volumes)? = usage["Volumes"] ?? usage["VolumeUsage"]?["Items"] else { return [:] }
         var sizes: [String: Int64] = [:]
@@ -33,18 +33,20 @@ extension Migration {
         return sizes
     }
 
+    /// Returns an obstacle if a side's disk is too full for copies of this size.
+    func lackOfRoom(for bytes: Int64, on side: MigrationSide) async throws -> [String] {
+        let folder = try await side.manager.get(["info"], as: Docker.Info.self).DockerRootDir
+        var room = statvfs()
+        guard statvfs(folder, &room) == 0 else { return ["cannot measure the room in \(folder): \(Tool.errorText())"] }
+        let (needed, free) = (bytes + MigrationLimits.spareBytes, Int64(room.f_bavail) * Int64(room.f_frsize))
+        return needed <= free
+            ? []
+            : ["the copies need \(Humanize.size(needed)) in \(folder), which has \(Humanize.size(free)): make room"]
+    }
+
     /// Returns the plan's obstacles, with those that only the managers and the disk know.
     func obstacles(to plan: ComposePlan, _ sides: SpecTranslation) async throws -> [String] {
-        var obstacles = plan.obstacles
-        var room = statvfs()
-        let folder = try await here.manager.get(["info"], as: Docker.Info.self).DockerRootDir
-        if statvfs(folder, &room) == 0, case let free = Int64(room.f_bavail) * Int64(room.f_frsize),
-            plan.neededBytes > free
-        {
-            obstacles.append(
-                "the copies need \(Humanize.size(plan.neededBytes)) in \(folder), which has \(Humanize.size(free)): make room"
-            )
-        }
+        var obstacles = plan.obstacles + (try await lackOfRoom(for: plan.copiedBytes, on: here))
         var muted = here.manager
         muted.output = CommandOutput { _ in }
         for files in plan.stacks where sides.here.objects.services(of: files.name).isEmpty {
@@ -84,18 +86,15 @@ extension Migration {
         try await removeLeftovers()
         for image in plan.images {
             let name = try await copy(image, on: plan.compose.node)
-            for (service, taken) in plan.compose.services where taken.image == image.name && image.isPushed {
+            for (service, taken) in plan.compose.services where taken.image == image.name {
                 record.compose?.services[service]?.image = name
             }
         }
         for request in plan.definedVolumes { try await here.manager.send("POST", ["volumes", "create"], [], request) }
-        if !record.copies.isEmpty {
-            for engine in [docker.manager, here.manager] { try await MigrationHelpers(engine: engine).addEmptyImage() }
-        }
         return record
     }
 
-    /// - Returns: its name, with the digest if it was pushed.
+    /// - Returns: its name, with a digest if a registry has it.
     private func copy(_ image: ComposePlan.Image, on node: String) async throws -> String {
         func inspect(_ name: String) async throws -> Docker.Image? {
             try await here.manager.ifPresent(["images", name, "json"], as: Docker.Image.self)
@@ -105,6 +104,19 @@ extension Migration {
             for other in try await here.manager.get(["images", "json"], as: [Docker.ImageSummary].self)
             where try await inspect(other.Id)?.isAlike(image.original) == true { return other.Id }
             return nil
+        }
+        if let pinned = image.pinned {
+            do {
+                if try await inspect(pinned) == nil {
+                    Console.line("Pulling image \(pinned), which runs now")
+                    try await copy(ObjectPlan.Image(name: pinned, source: nil, targets: [node]), to: here.manager)
+                }
+                if try await inspect(pinned)?.isAlike(image.original) == true { return pinned }
+            } catch let failure as CommandFailure where failure.disconnection == nil {
+                Console.error(
+                    "NOTE: only this node gets \(image.name), as a copy of Docker's: \(failure.message.prefix { $0 != "\n" })"
+                )
+            }
         }
         if try await find() == nil {
             try await copy(
@@ -127,8 +139,10 @@ extension Migration {
         var stacks: [StackPlan] = []
         for source in compose.projects {
             let files = try await source.plan(here.manager)
-            var differences =
-                compose.acceptsDifferences || acceptsLosses ? [] : ComposePlan.differences(of: files, sides.docker)
+            var differences = ComposePlan.comparisons(of: files, sides.docker).flatMap { comparison in
+                comparison.lostData
+                    + (compose.acceptsDifferences || acceptsLosses ? [] : [comparison.summary].compactMap { $0 })
+            }
             differences += files.services.filter { compose.services[$0.spec.name] == nil }.map {
                 "service \($0.spec.name) is new in the files"
             }

@@ -55,7 +55,7 @@ package struct TakenOver: Codable, Hashable, Sendable {
         if isSticky, service.spec.labels[OwnLabel.sticky.name] == nil, mounts.contains(where: \.bindsData) {
             service.spec.labels[OwnLabel.sticky.name] = "true"
         }
-        if keepsImage { (service.spec.task.container.image, service.build) = (image, nil) }
+        if keepsImage { (service.spec.task.container.image, service.build, service.looksUpImage) = (image, nil, false) }
         if isIdle { service.spec.mode = .replicated(0) }
     }
 }
@@ -73,7 +73,7 @@ extension StackPlan {
             let keepsImage =
                 present.TaskTemplate?.ContainerSpec?.Image == taken.image
                 && present.Labels?[StackLabels.image] == service.spec.task.container.image
-                && policy.resolution(for: service) != .always && !(policy.buildsAll && service.build != nil)
+                && policy.resolution != .always && !(policy.buildsAll && service.build != nil)
             if keepsImage, let build = service.build {
                 let text = "service \(service.key) keeps the image that Compose has built: --build builds it again"
                 hints.append(ComposeWarning(text, at: build.place, cause: .hint))
@@ -89,7 +89,9 @@ extension StackObjects {
     /// Returns the service without replicas if it has been idle since its take-over, and nothing else would change.
     func keepingIdle(_ wanted: WantedService) -> WantedService {
         guard let existing = service(named: wanted.spec.name), TakenOver(of: existing.Spec)?.isIdle == true,
-            existing.Spec.Mode?.Replicated?.Replicas == 0
+            existing.Spec.Mode?.Replicated?.Replicas == 0,
+            // An exported text has the label itself, and states the replicas that it wants.
+            wanted.spec.labels[TakenOver.label] != existing.Spec.Labels?[TakenOver.label]
         else { return wanted }
         var idle = wanted
         (idle.spec.mode, idle.spec.labels[TakenOver.label]) = (.replicated(0), existing.Spec.Labels?[TakenOver.label])

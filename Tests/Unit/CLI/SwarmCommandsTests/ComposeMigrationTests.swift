@@ -104,7 +104,7 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
 
     @Test(arguments: [
         ("postgres:15", "postgres:17", "image"), ("127.0.0.1:5432", "5432", "ports"),
-        ("./uploads", "./files", "volumes./uploads"), (#""data:/data", "#, "", "volumes./data"),
+        (#""data:/data""#, #""data:/data", "./conf:/conf:ro""#, "volumes./conf"),
         ("    ports", "    command: postgres -d\n    ports", "command"),
         ("    ports", "    user: app\n    ports", "user"),
         ("    ports", "    labels: {host: a}\n    ports", "labels.host"),
@@ -121,6 +121,29 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         #expect(try machine.plan(text).notes.contains(line))
     }
 
+    @Test(arguments: [
+        ("./uploads", "./files", "/uploads in /srv/shop/uploads"), (#""data:/data", "#, "", "/data in shop_data"),
+        (#""data:/data""#, #""data:/data", "./cache:/cache""#, "/cache in an anonymous volume"),
+    ])
+    func noOptionLetsAServiceStartWithoutItsData(old: String, new: String, mount: String) throws {
+        var machine = try ComposeMachine()
+        machine.blank.acceptsDifferences = true
+        let obstacles = try machine.plan(ComposeMachine.shop.replacing(old, with: new)).obstacles
+        #expect(
+            obstacles == [
+                "container shop-db-1 keeps \(mount), which its files do not mount there: make the files say so"
+            ])
+    }
+
+    @Test func aPulledImageKeepsItsDigest() throws {
+        var machine = try ComposeMachine()
+        #expect(try machine.plan().images.map(\.pinned) == [nil])
+        machine.sides.docker.machines["n"]?.images["sha256:0123456789abcdef"]?.RepoDigests = [
+            "mirror.example/postgres@sha256:1", "postgres@sha256:2",
+        ]
+        #expect(try machine.plan().images.map(\.pinned) == ["postgres:15@sha256:2"])
+    }
+
     @Test func aLostVariableIsNamedWithoutItsValue() throws {
         let plan = try ComposeMachine().plan(password: "")
         #expect(plan.obstacles.first == "container shop-db-1 differs from its files in environment.PASSWORD")
@@ -132,7 +155,7 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         var machine = try ComposeMachine()
         #expect(try machine.plan().images.map(\.name) == ["postgres:15"])
         machine.sides.here.machines["n"]?.images["postgres:15"] = try ComposeMachine.image("0123456789abcdef")
-        #expect(try machine.plan().images == [])
+        #expect(try machine.plan().images.map(\.name) == ["postgres:15"])
         machine.sides.here.machines["n"]?.images["postgres:15"] = try ComposeMachine.image("newer")
         #expect(try machine.plan().images.map(\.name) == ["postgres:compose-0123456789ab"])
     }
@@ -209,7 +232,9 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         #expect(plan().losses == ["service shop_db would get Docker's former image"])
         // `docker compose down` and `up` give the container a new anonymous volume.
         machine.sides.docker.projectContainers[0].Mounts[1].Name = String(repeating: "b", count: 64)
-        #expect(plan().obstacles.count == 1)
+        #expect(
+            record.compose?.successor(of: ComposeMachine.anonymous, machine.sides.docker)
+                == String(repeating: "b", count: 64))
     }
 
     @Test func theNextDeploymentNamesEveryFile() throws {
@@ -228,9 +253,10 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
     @Test(arguments: [
         ("ExecStart=/usr/bin/docker compose -f /srv/a.yml up -d", true),
         ("@reboot root cd /srv && docker-compose up", true),
-        ("# docker compose up", false), ("0 3 * * * docker compose exec db pg_dump", false),
+        ("# docker compose up", false), ("0 3 * * * docker exec shop-db-1 pg_dump", true),
+        ("0 3 * * * docker exec wiki true", false),
     ])
-    func unitsAndCronJobsThatStartProjectsAreFound(text: String, starts: Bool) {
-        #expect(ComposeStarters.startsProject(text) == starts)
+    func unitsAndCronJobsThatUseTheProjectAreFound(text: String, uses: Bool) {
+        #expect(ComposeJobs.usesContainers(text, named: ["shop-db-1"]) == uses)
     }
 }
