@@ -177,6 +177,12 @@ public struct NameResolver: Sendable {
             return DNSAnswer(query, type: DNSCode.pointer, data: isAsked ? [data] : [], maximumBytes: maximum)
         }
         guard let (addresses, table) = addresses(of: query.name, in: tables) else { return nil }
+        return answer(query, with: addresses, of: table, maximumBytes: maximum)
+    }
+
+    private func answer(
+        _ query: DNSQuery, with addresses: [IPv4Address], of table: NameTable, maximumBytes maximum: Int
+    ) -> DNSAnswer {
         let keepsOrder = table.keepsOrder(of: addresses)
         switch query.type {
         case DNSCode.a, DNSCode.any:
@@ -229,10 +235,10 @@ public struct NameResolver: Sendable {
         let isInternal = !tables.isEmpty && tables.allSatisfy(\.isInternal)
         let reachable = isInternal ? upstreams.filter { isNeighbour($0, in: tables) } : upstreams
         guard !reachable.isEmpty else {
-            return [refusal(of: query, client, code: DNSCode.nameError)]
+            return [outcome(nil, of: query, client, code: DNSCode.nameError)]
         }
         if !client.isStream, let answer = late.answer(to: message.dropFirst(2), now: now) {
-            return [.answer(answer.numbered(query.id), to: client)]
+            return [outcome(answer.numbered(query.id), of: query, client)]
         }
         guard pending.count < NameLimits.pendingPerContainer else { return [refusal(of: query, client)] }
         silent = silent.filter { $0.value > now && upstreams.contains($0.key) }
@@ -308,9 +314,23 @@ public struct NameResolver: Sendable {
             pending[key] = waiting
             return closing + askNext(key, now: now, using: &random)
         }
-        let last =
-            waiting.reply(to: answer).map { .answer($0, to: waiting.client) }
-            ?? refusal(of: waiting.query, waiting.client, code: waiting.code ?? DNSCode.serverFailure)
-        return closing + [last]
+        let reply = waiting.reply(to: answer)
+        let code = waiting.code ?? DNSCode.serverFailure
+        return closing + [outcome(reply, of: waiting.query, waiting.client, code: code)]
+    }
+
+    /// Ends a forwarded query. Compose's name of a container counts only if no upstream knows it, because a machine of
+    /// the LAN may have such a name too.
+    private func outcome(
+        _ reply: [UInt8]?, of query: DNSQuery, _ client: NameClient, code: UInt8 = DNSCode.serverFailure
+    ) -> NameDirective {
+        if let reply, reply[3] & 0x0f == DNSCode.noError { return .answer(reply, to: client) }
+        for table in tables ?? [] where query.isInternet {
+            guard let addresses = table.addresses(ofComposeName: query.name) else { continue }
+            let maximum = client.isStream ? NameLimits.greatestMessageBytes : query.datagramBytes
+            let own = answer(query, with: addresses, of: table, maximumBytes: maximum)
+            return .answer(own.bytes(number: query.id), to: client)
+        }
+        return reply.map { .answer($0, to: client) } ?? refusal(of: query, client, code: code)
     }
 }

@@ -280,6 +280,26 @@ public struct NameTable: Hashable, Sendable {
         return found.stacks[stack]
     }
 
+    /// The addresses of `STACK-SERVICE-SLOT`, as Compose names a container. An only replica has its service's virtual
+    /// IPs, which outlast its tasks.
+    func addresses(ofComposeName name: String) -> [IPv4Address]? {
+        let bare = name.hasSuffix(suffix) ? name.dropLast(suffix.count) : name[...]
+        var parts = bare.split(separator: "-", omittingEmptySubsequences: false)
+        guard parts.count > 2, let slot = UInt(parts.removeLast()) else { return nil }
+        // The names of stacks and services may have hyphens too.
+        for cut in 1..<parts.count {
+            let stack = parts[..<cut].joined(separator: "-")
+            let service = stack + "_" + parts[cut...].joined(separator: "-")
+            guard let shared = destination(of: service, in: stack)?.addresses else { continue }
+            if slot == 1, !shared.isEmpty, keepsOrder(of: shared) { return shared }
+            let prefix = "\(service).\(slot)."
+            let tasks = (answers[.container] ?? [:]).compactMap { $0.hasPrefix(prefix) ? $1.stacks[stack] : nil }
+            let serving = tasks.filter(\.isServing)
+            if !tasks.isEmpty { return (serving.isEmpty ? tasks : serving).flatMap(\.addresses).sorted() }
+        }
+        return nil
+    }
+
     func hasMember(named name: String, in stack: String) -> Bool {
         !isHidden && value(of: name, in: memberStacks)?.contains(stack) == true
     }

@@ -241,6 +241,9 @@ public struct ContainerPlan: Sendable {
 
     private func hostsFile(_ hostname: String) -> String {
         var lines = ["127.0.0.1\tlocalhost", "::1\tlocalhost ip6-localhost ip6-loopback"]
+        lines += [
+            "fe00::0\tip6-localnet", "ff00::0\tip6-mcastprefix", "ff02::1\tip6-allnodes", "ff02::2\tip6-allrouters",
+        ]
         lines += spec.hosts.map { $0.split(separator: " ", maxSplits: 1).joined(separator: "\t") }
         let names = OwnHostLines.names(hostname: hostname, domainName: domainName)
         lines += task.networks.map { OwnHostLines.line($0.address, names: names) }

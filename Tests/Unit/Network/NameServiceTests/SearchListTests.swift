@@ -111,6 +111,45 @@ import Testing
         }
     }
 
+    /// The stack `my-shop`, whose `web-app` has one replica and whose `worker` has two.
+    private static func shop(isInternal: Bool = false) -> NameTable {
+        let tasks: [(key: String, slot: Int, host: UInt8, shared: UInt8)] = [
+            ("web-app", 1, 5, 100), ("worker", 1, 6, 101), ("worker", 2, 7, 101),
+        ]
+        let entries = tasks.map { task in
+            NameTable.Entry(
+                address: IPv4Address(10, 0, 0, task.host), service: "my-shop_\(task.key)",
+                task: "my-shop_\(task.key).\(task.slot).x", aliases: [task.key], isServing: true,
+                ownNames: ["host\(task.host)"], stack: "my-shop", virtualIPs: [IPv4Address(10, 0, 0, task.shared)])
+        }
+        return NameTable(entries, networkName: "edge", isInternal: isInternal)
+    }
+
+    @Test(
+        arguments: [
+            ("my-shop-web-app-1", 100), ("my-shop-web-app-1.edge", 100), ("my-shop-worker-1", 6),
+            ("my-shop-worker-2", 7), ("my-shop-worker-3", nil), ("my-shop-web-app-2", nil), ("my-shop-1", nil),
+            ("other-worker-1", nil), ("my-shop-worker-1.lan", nil), ("--1", nil),
+        ] as [(String, UInt8?)])
+    func `Compose's name of a container resolves if no upstream knows it`(name: String, host: UInt8?) throws {
+        let cases: [(isInternal: Bool, reply: Reply?)] = [
+            (false, Reply(code: 3)), (false, Reply(code: 2)), (false, nil), (true, nil),
+        ]
+        for (isInternal, reply) in cases {
+            let found = try lookUp(name, search: ["lan"], in: [Self.shop(isInternal: isInternal)]) { _ in reply }
+            #expect((found.answer[3] & 15 == 0 ? found.answer.last : nil) == host)
+        }
+    }
+
+    @Test(arguments: ["my-shop-worker-1", "my-shop-worker-1.lan"])
+    func `A machine of the LAN keeps a name that Compose would give a container`(known: String) throws {
+        let record: [UInt8] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 192, 0, 2, 9]
+        let found = try lookUp("my-shop-worker-1", search: ["lan"], in: [Self.shop()]) {
+            $0 == known ? Reply(count: 1, records: record) : Reply(code: 3)
+        }
+        #expect(Array(found.answer.suffix(4)) == [192, 0, 2, 9])
+    }
+
     @Test func `Container names and queries from internal networks are not forwarded`() throws {
         let entry = NameTable.Entry(address: IPv4Address(10, 0, 0, 5), names: ["db"])
         for (name, table) in [("db", NameTable([entry])), ("intranet", NameTable([entry], isInternal: true))] {
