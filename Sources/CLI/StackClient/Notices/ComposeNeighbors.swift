@@ -68,8 +68,11 @@ struct ComposeNeighbors {
                 if source == nil { new = "" }
             }
             guard let new, daemon.isDocker || new != name else { return nil }
-            // A stopped container's data is outdated once the stack has its own.
-            let hasOwn = new.isEmpty ? deployed.contains { $0.Name == successor?.name } : volumes.contains(new)
+            // A stopped container's data is outdated once the stack has its own, which outlasts `stack rm`.
+            let hasRun =
+                deployed.contains { $0.Name == successor?.name }
+                || daemon.isDocker && !volumes.isDisjoint(with: volumeNames)
+            let hasOwn = new.isEmpty ? hasRun : volumes.contains(new)
             guard container.isUp || !hasOwn && !isTakenOver else { return nil }
             return new.isEmpty ? "the volume at \(mount.Destination) of \(container.shownName)" : "volume \(name)"
         }

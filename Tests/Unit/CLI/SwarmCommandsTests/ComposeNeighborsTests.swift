@@ -111,6 +111,8 @@ import Testing
         #expect(next.hints(about: daemon("shop_data:/data", state: "exited")).isEmpty)
         #expect(next.hints(about: leftOver("shop_data")).isEmpty)
         #expect(next.hints(about: daemon("shop_data:/data")).count == 1)
+        (next.deployed, next.volumes) = ([], ["shop_data"])
+        #expect(next.hints(about: daemon("shop_data:/data", "0a1b:/cache", state: "exited")).isEmpty)
     }
 
     @Test(arguments: [
