@@ -30,11 +30,9 @@ struct ComposeNeighbors {
     private func hint(about project: String, _ daemon: DaemonContent) -> String? {
         let containers = daemon.containers(of: project)
         let leftOver = daemon.volumes.filter { containers.isEmpty && $0.Labels?[ComposeLabels.project] == project }
-        let missed = Set(
-            containers.flatMap { missedVolumes(of: $0, daemon) }
-                + leftOver.filter { misses(leftOver: $0.Name, of: project) }.map { "volume \($0.Name)" })
-        var facts =
-            missed.isEmpty ? [] : ["the stack does not get the data in \(missed.sorted().joined(separator: ", "))"]
+        let unmounted = leftOver.filter { misses(leftOver: $0.Name, of: project) }.map { "volume \($0.Name)" }
+        let missed = Set(containers.flatMap { missedVolumes(of: $0, daemon) } + unmounted).sorted()
+        var facts = missed.isEmpty ? [] : ["the stack does not get the data in " + missed.joined(separator: ", ")]
         facts += Set(containers.flatMap { sharedData(of: $0, daemon) + heldPorts(of: $0) }).sorted()
         if facts.isEmpty { return nil }
         let runs = containers.contains(where: \.isUp)
@@ -43,9 +41,8 @@ struct ComposeNeighbors {
             ? "Stop the project, or change the stack. `swarmctl migrate compose` shows how to move projects here"
             : "To move the project here with its data, run \(runs ? "" : "`docker compose up -d` and then ")"
                 + "`swarmctl migrate compose --take-over \(project)` instead of deploying it"
-        return
-            "Compose project \(project) \(runs ? "runs" : "is stopped") \(daemon.isDocker ? "under Docker" : "on this node"): "
-            + "\(facts.joined(separator: "; ")). \(remedy)"
+        let state = (runs ? "runs" : "is stopped") + (daemon.isDocker ? " under Docker" : " on this node")
+        return "Compose project \(project) \(state): \(facts.joined(separator: "; ")). \(remedy)"
     }
 
     /// The container's service in the plan, if its project has the stack's name or folder.
@@ -58,6 +55,7 @@ struct ComposeNeighbors {
 
     private func missedVolumes(of container: Docker.ContainerSummary, _ daemon: DaemonContent) -> [String] {
         let successor = successor(of: container)
+        let isDeployed = deployed.contains { $0.Name == successor?.name }
         return container.Mounts.filter { $0.mountType == "volume" }.compactMap { mount in
             let name = mount.Name ?? ""
             // Empty for an anonymous volume, which the image may declare. Binds and network storage keep their data.
@@ -69,10 +67,8 @@ struct ComposeNeighbors {
             }
             guard let new, daemon.isDocker || new != name else { return nil }
             // A stopped container's data is outdated once the stack has its own, which outlasts `stack rm`.
-            let hasRun =
-                deployed.contains { $0.Name == successor?.name }
-                || daemon.isDocker && !volumes.isDisjoint(with: volumeNames)
-            let hasOwn = new.isEmpty ? hasRun : volumes.contains(new)
+            let hasRun = daemon.isDocker && !volumes.isDisjoint(with: volumeNames)
+            let hasOwn = new.isEmpty ? hasRun || isDeployed : volumes.contains(new)
             guard container.isUp || !hasOwn && !isTakenOver else { return nil }
             return new.isEmpty ? "the volume at \(mount.Destination) of \(container.shownName)" : "volume \(name)"
         }
@@ -97,11 +93,9 @@ struct ComposeNeighbors {
     }
 
     private func heldPorts(of container: Docker.ContainerSummary) -> [String] {
-        let door =
-            specs.allSatisfy(\.httpRoutes.isEmpty)
-            ? [] : doorPorts.map { PortConfig(targetPort: $0, publishedPort: $0) }
+        let door = specs.allSatisfy(\.httpRoutes.isEmpty) ? [] : doorPorts
         return container.Ports.filter { held in
-            (specs.flatMap(\.ports) + door).contains { port in
+            (specs.flatMap(\.ports) + door.map { PortConfig(targetPort: $0, publishedPort: $0) }).contains { port in
                 let addresses = Set([port.hostAddress ?? "", held.IP ?? ""]).subtracting(["", "0.0.0.0", "::"])
                 return container.isUp && port.publishedPort == held.PublicPort && "\(port.protocol)" == held.portType
                     && addresses.count < 2
