@@ -7,12 +7,24 @@ import Primitives
 struct ComposeDifferences {
     let container: Docker.Container
     /// The settings of the container's image, which Docker has merged into the container's own.
-    let image: Docker.ImageConfig
-    let spec: ServiceSpec
+    private let image: Docker.ImageConfig
+    private let anonymousTargets: Set<String>
+    private let spec: ServiceSpec
     /// The targets of the service's secrets and configs, which Compose provides as binds.
-    let fileTargets: [String]
+    private let fileTargets: [String]
     /// The names of the service's networks.
-    var networks: [String] = []
+    private let networks: [String]
+
+    /// - Returns: nil if Docker no longer has the container's image.
+    init?(
+        _ container: Docker.Container, _ docker: MigrationCluster, _ spec: ServiceSpec, fileTargets: [String],
+        networks: [String] = []
+    ) {
+        guard let image = docker.machines[docker.manager]?.images[container.Image] else { return nil }
+        (self.container, self.image, self.spec) = (container, image.Config, spec)
+        (self.fileTargets, self.networks) = (fileTargets, networks)
+        anonymousTargets = Set(docker.anonymousVolumes(of: container).keys)
+    }
 
     private var own: ContainerSpec { spec.task.container }
     private var config: Docker.ContainerConfig { container.Config }
@@ -32,8 +44,8 @@ struct ComposeDifferences {
     var lostData: [String] {
         let mounted = specMounts
         let written = containerMounts.filter { !$1.hasSuffix(":ro") && mounted[$0]?.replacing(":ro", with: "") != $1 }
-        let replaced = container.Mounts.filter { $0.isAnonymous && mounted[$0.Destination.plainPath] != nil }
-        return (written.map { "\($0) in \($1)" } + replaced.map { "\($0.Destination) in an anonymous volume" }).sorted()
+        let replaced = anonymousTargets.filter { mounted[$0] != nil }
+        return (written.map { "\($0) in \($1)" } + replaced.map { "\($0) in an anonymous volume" }).sorted()
             .map {
                 "container \(container.name) keeps \($0), which its files do not mount there: make the files say so"
             }
@@ -100,7 +112,7 @@ struct ComposeDifferences {
     private var containerMounts: [String: String] {
         let files = Set(fileTargets.flatMap { $0.hasPrefix("/") ? [$0.plainPath] : ["/run/secrets/\($0)", "/\($0)"] })
         var sources: [String: String] = [:]
-        for mount in container.Mounts where !mount.isAnonymous && !files.contains(mount.Destination.plainPath) {
+        for mount in container.Mounts where !files.union(anonymousTargets).contains(mount.Destination.plainPath) {
             guard let source = ["bind": mount.Source.plainPath, "volume": mount.Name ?? ""][mount.mountType] else {
                 continue
             }

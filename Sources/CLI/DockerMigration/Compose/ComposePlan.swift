@@ -60,11 +60,11 @@ struct ComposePlan {
     /// Compares each container with its service.
     static func comparisons(of plan: StackPlan, _ docker: MigrationCluster) -> [ComposeDifferences] {
         docker.projectContainers.filter { $0.project == plan.name }.compactMap { container in
-            guard let service = plan.services.first(where: { $0.spec.name == container.serviceName }),
-                let image = docker.machines[docker.manager]?.images[container.Image]
-            else { return nil }
+            guard let service = plan.services.first(where: { $0.spec.name == container.serviceName }) else {
+                return nil
+            }
             return ComposeDifferences(
-                container: container, image: image.Config, spec: service.spec,
+                container, docker, service.spec,
                 fileTargets: (service.secrets + service.configs).map(\.target),
                 networks: service.networks.map(\.network))
         }
@@ -106,7 +106,7 @@ struct ComposePlan {
         }
         for container in containers where compose.services[container.serviceName] == nil {
             // It must not return with the next reboot either.
-            compose.containers.append(ComposeRecord.Container(container, wave: 0))
+            compose.containers.append(ComposeRecord.Container(container, sides.docker, wave: 0))
             if container.State.Running {
                 obstacles.append(
                     "container \(container.name) is not in the files of \(plan.name): add its service, or stop it")
@@ -134,7 +134,9 @@ struct ComposePlan {
         }
         let hasData = taken.isSticky || containers.contains { !$0.volumes.isEmpty }
         // Without `depends_on`, the containers with data still stop last.
-        compose.containers += containers.map { ComposeRecord.Container($0, wave: 2 * depth + (hasData ? 0 : 1)) }
+        compose.containers += containers.map {
+            ComposeRecord.Container($0, sides.docker, wave: 2 * depth + (hasData ? 0 : 1))
+        }
         compose.services[name] = taken
         let homes = hasData ? [MigrationRecord.Place(docker: node, here: node)] : []
         record.services.append(
@@ -203,7 +205,7 @@ struct ComposePlan {
             guard mount.mountType == "volume", let volume = docker.volume(mount.Name ?? "") else { continue }
             let target = mount.Destination.plainPath
             let stated = service.spec.task.container.mounts.first { $0.target == target }
-            guard mount.isAnonymous else {
+            guard sides.docker.anonymousVolumes(of: container)[target] != nil else {
                 var definition = VolumeDefinition()
                 if case .volume(volume.Name, _, let own)? = stated?.source { definition = own }
                 if volume.isOwnFolder {
@@ -327,10 +329,10 @@ struct ComposePlan {
 }
 
 extension ComposeRecord.Container {
-    fileprivate init(_ container: Docker.Container, wave: Int) {
+    fileprivate init(_ container: Docker.Container, _ docker: MigrationCluster, wave: Int) {
         self.init(
             id: container.Id, name: container.name, wasRunning: container.State.Running,
             restartPolicy: container.HostConfig.RestartPolicy ?? Docker.ContainerRestartPolicy(Name: "no"), wave: wave)
-        for mount in container.Mounts where mount.isAnonymous { anonymousVolumes[mount.Destination] = mount.Name }
+        anonymousVolumes = docker.anonymousVolumes(of: container)
     }
 }

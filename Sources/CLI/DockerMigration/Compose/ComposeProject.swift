@@ -86,7 +86,19 @@ extension Docker.Container {
     var volumes: Set<String> { Set(Mounts.filter { $0.mountType == "volume" }.compactMap(\.Name)) }
 }
 
-extension Docker.MountPoint {
-    /// Docker marks an anonymous volume only since version 23, but has always named it with 64 hexadecimal digits.
-    var isAnonymous: Bool { mountType == "volume" && Name?.count == 64 && Name?.allSatisfy(\.isHexDigit) == true }
+extension MigrationCluster {
+    /// Returns the names of a container's anonymous volumes, by target.
+    func anonymousVolumes(of container: Docker.Container) -> [String: String] {
+        var names: [String: String] = [:]
+        for mount in container.Mounts where mount.mountType == "volume" {
+            guard let volume = machines[manager]?.volume(mount.Name ?? "") else { continue }
+            // Docker has the label only since version 23, but has always given them names of 64 hexadecimal digits.
+            if volume.Labels?[VolumeName.anonymousLabel] != nil
+                || volume.Name.count == 64 && volume.Name.allSatisfy(\.isHexDigit)
+            {
+                names[mount.Destination.plainPath] = volume.Name
+            }
+        }
+        return names
+    }
 }

@@ -77,8 +77,9 @@ struct ComposeRecord: Codable, Hashable {
     func successor(of volume: String, _ docker: MigrationCluster) -> String? {
         for entry in containers {
             guard let target = entry.anonymousVolumes.first(where: { $0.value == volume })?.key else { continue }
-            let mounts = docker.projectContainers.first { $0.name == entry.name }?.Mounts
-            return mounts?.first { $0.Destination == target && $0.isAnonymous }?.Name
+            return docker.projectContainers.first { $0.name == entry.name }.flatMap {
+                docker.anonymousVolumes(of: $0)[target]
+            }
         }
         return nil
     }
@@ -104,13 +105,12 @@ struct ComposeRecord: Codable, Hashable {
         guard let taken = services[service.name],
             var spec = try? ServiceSpec(service.Spec, resolving: sides.here.objects.references)
         else { return nil }
-        guard let container = sides.docker.projectContainers.first(where: { $0.serviceName == service.name }),
-            let image = sides.docker.machines[node]?.images[container.Image]
-        else { return spec.mode == .replicated(0) ? [] : nil }
+        guard let container = sides.docker.projectContainers.first(where: { $0.serviceName == service.name })
+        else { return spec.mode == .replicated(0) || !taken.isIdle ? [] : nil }
         spec.task.container.mounts.removeAll { $0.volumeName != nil && $0.volumeName == taken.volumes[$0.target] }
         let own = spec.task.container
         let targets = own.secrets.map(\.target) + own.configs.map(\.target)
-        return (own.image == taken.image ? [] : ["image"])
-            + ComposeDifferences(container: container, image: image.Config, spec: spec, fileTargets: targets).ofProgram
+        let settings = ComposeDifferences(container, sides.docker, spec, fileTargets: targets)?.ofProgram ?? []
+        return (own.image == taken.image ? [] : ["image"]) + settings
     }
 }

@@ -37,7 +37,10 @@ extension Migration {
     func lackOfRoom(for bytes: Int64, on side: MigrationSide) async throws -> [String] {
         let folder = try await side.manager.get(["info"], as: Docker.Info.self).DockerRootDir
         var room = statvfs()
-        guard statvfs(folder, &room) == 0 else { return ["cannot measure the room in \(folder): \(Tool.errorText())"] }
+        guard statvfs(folder, &room) == 0 else {
+            Console.error("NOTE: cannot measure the room in \(folder): \(Tool.errorText())")
+            return []
+        }
         let (needed, free) = (bytes + MigrationLimits.spareBytes, Int64(room.f_bavail) * Int64(room.f_frsize))
         return needed <= free
             ? []

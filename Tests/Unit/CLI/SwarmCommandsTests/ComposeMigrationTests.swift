@@ -182,6 +182,9 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
     @Test func aProjectOnSwarmdSharesItsNamedVolumes() throws {
         var machine = try ComposeMachine()
         machine.blank.isOwnDaemon = true
+        machine.sides.docker.projectContainers[0].Mounts[1].Name = "task-1f80"
+        machine.sides.docker.machines["n"]?.volumes[1].Name = "task-1f80"
+        machine.sides.docker.machines["n"]?.volumes[1].Labels = [VolumeName.anonymousLabel: ""]
         machine.sides.here.machines["n"]?.volumes = [try ComposeMachine.volume("shop_data")]
         #expect(try machine.plan().obstacles == [])
         #expect(try machine.plan().record.copies.map(\.name) == ["shop_db.cache-1"])
@@ -232,6 +235,7 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         #expect(plan().losses == ["service shop_db would get Docker's former image"])
         // `docker compose down` and `up` give the container a new anonymous volume.
         machine.sides.docker.projectContainers[0].Mounts[1].Name = String(repeating: "b", count: 64)
+        machine.sides.docker.machines["n"]?.volumes.append(try ComposeMachine.volume(String(repeating: "b", count: 64)))
         #expect(
             record.compose?.successor(of: ComposeMachine.anonymous, machine.sides.docker)
                 == String(repeating: "b", count: 64))
