@@ -239,6 +239,10 @@ test-matrix: test-deps build ## Take every setting of a service through every op
 test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
 	@Tests/peers/oracle/oracle.py $(RELEASE)
 
+.PHONY: test-inside
+test-inside: test-deps bench-deps build ## Compare what a program sees in a stack with what it sees under Docker Compose.
+	@Tests/peers/inside/inside.py $(RELEASE)
+
 .PHONY: test-migration
 test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
 	@Tests/peers/migration/migration.py $(RELEASE)

@@ -89,6 +89,7 @@ def all_pieces(root: Path) -> list[Piece]:
         *matrix(root, "release", "--seed 2 --release", 1100),
         Piece("oracle", f"Tests/peers/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
         Piece("migration", f"Tests/peers/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
+        Piece("inside", f"Tests/peers/inside/inside.py {PROGRAMS}", 240, ("bench-deps",)),
         Piece("docker-py", f"Tests/peers/docker-py/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
         Piece("lexicon", "Tests/peers/lexicon/hook.py", 60, ("client-deps",)),

@@ -41,7 +41,7 @@ CONTENTS = {
 UNUSED = re.compile(r"django/contrib/|/setuptools/|\.(po|mo|gz)$")
 
 
-def unpack(root: Path) -> None:
+def unpack(root: Path, packages: str = "", needed: re.Pattern[str] = NEEDED) -> None:
     """Unpacks the release that the folder is named after. Separate lists keep it from the machine's apt."""
     work = root / "apt"
     (work / "lists/partial").mkdir(parents=True)
@@ -63,8 +63,8 @@ def unpack(root: Path) -> None:
         return subprocess.check_output(["apt-get", "-qq", *options, *words], cwd=work, text=True)
 
     apt("update", "--error-on=any")
-    plan = apt("install", "--simulate", "--no-install-recommends", *PACKAGES[root.name].split())
-    apt("download", *filter(NEEDED.match, re.findall(r"^Inst (\S+)", plan, re.MULTILINE)))
+    plan = apt("install", "--simulate", "--no-install-recommends", *(packages or PACKAGES[root.name]).split())
+    apt("download", *filter(needed.match, re.findall(r"^Inst (\S+)", plan, re.MULTILINE)))
     for package in work.glob("*.deb"):
         subprocess.run(["dpkg", "-x", package, root], check=True)
 

@@ -1,4 +1,4 @@
-"""Reads the tables of docs/reference/differences.md: the intended differences, and the known faults."""
+"""Reads the tables of docs/reference/differences.md that begin with the column `request`."""
 
 import re
 import sys
@@ -26,9 +26,10 @@ class Entry:
 
 
 def read_entries() -> list[Entry]:
-    entries = []
+    entries, is_of_requests = [], False
     for number, line in enumerate((Path(__file__).resolve().parents[3] / PAGE).read_text().splitlines(), 1):
-        if not line.startswith("|") or line.startswith(("| request ", "| --- ")):
+        is_of_requests = line.startswith("| request " if not is_of_requests else "|")
+        if not is_of_requests or line.startswith(("| request ", "| --- ")):
             continue
         cells = line.strip("| ").split(" | ")
         patterns = [tuple(re.findall(r"`([^`]+)`", cell)) for cell in cells[:2]]
