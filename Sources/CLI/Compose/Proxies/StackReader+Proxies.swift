@@ -20,6 +20,8 @@ extension StackReader {
         var cause: ComposeWarning.Cause
         var translation = ProxyTranslation()
         var refusal: String?
+        /// The values of stored variables that the middlewares of other services may bring into its routes.
+        var storedValues: [String] = []
     }
 
     /// - Returns: the secrets that the routes' logins need.
@@ -59,6 +61,7 @@ extension StackReader {
                     "shares its routes with the other services of its network: \(error.message)")
             }
             services[candidate.index].spec.deriveHTTPPorts()
+            services[candidate.index].storedValues += candidate.storedValues
         }
         return logins.values.filter { login in !secrets.values.contains { $0.name == login.name } }
     }
@@ -67,17 +70,20 @@ extension StackReader {
 
     private func candidates(_ proxy: ReplacedProxy, _ services: [ServicePlan], _ section: Field) -> [Candidate] {
         let ruleFile = services.lazy.compactMap(NginxProxySettings.ruleFile).first
+        let allLabels = services.map { $0.spec.task.container.labels.merging($0.spec.labels) { $1 } }
+        let traefik = allLabels.map { proxy == .traefik ? TraefikLabels($0) : nil }
+        let definers = traefik.compactMap { $0 }
         var candidates: [Candidate] = []
         for (index, service) in services.enumerated() {
             guard let field = section[service.key], field.written("x-http") == nil,
-                !service.spec.labels.keys.contains(where: HTTPRoute.isLabel)
+                !service.spec.labels.keys.contains(where: HTTPRoute.isLabel),
+                traefik[index]?.definesOnlyMiddlewares != true
             else { continue }
-            let labels = service.spec.task.container.labels.merging(service.spec.labels) { $1 }
             let settings: (any ProxySettings)? =
                 switch proxy {
-                case .traefik: TraefikLabels(labels)
+                case .traefik: traefik[index]?.borrowingMiddlewares(from: definers)
                 case .nginxProxy:
-                    NginxProxySettings(service.spec.task.container.environment, labels, ruleFile: ruleFile)
+                    NginxProxySettings(service.spec.task.container.environment, allLabels[index], ruleFile: ruleFile)
                 }
             guard let settings else { continue }
             // `resolveSidecars` reports an owner that is missing.
@@ -87,6 +93,10 @@ extension StackReader {
                 index: target, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
                 entrypoints: settings.entrypoints,
                 cause: settings.isEnabled ? .refusedRoutes(service: services[target].spec.name) : .setting)
+            if (settings as? TraefikLabels)?.usesOthersMiddlewares == true {
+                candidate.storedValues = zip(services, traefik).filter { $1?.hasMiddlewares == true }.flatMap(
+                    \.0.storedValues)
+            }
             do throws(Failure) {
                 candidate.translation = try settings.translate()
                 if !loader.addsRouteOptions {

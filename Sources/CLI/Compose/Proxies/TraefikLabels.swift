@@ -16,6 +16,9 @@ struct TraefikLabels: ProxySettings {
     /// They are refused, but take connections before any router for HTTP.
     private var tcpRouters: [String: [String: String]] = [:]
     private var unknownLabels: [String] = []
+    /// The middlewares that it does not define, and that other services define in different ways.
+    private var conflicts: Set<String> = []
+    private(set) var usesOthersMiddlewares = false
 
     private static let plainEntrypoints: Set<String> = ["web", "http"]
     private static let secureEntrypoints: Set<String> = ["websecure", "web-secure", "https"]
@@ -51,6 +54,22 @@ struct TraefikLabels: ProxySettings {
             default: unknownLabels.append(name)
             }
         }
+    }
+
+    var hasMiddlewares: Bool { !middlewares.isEmpty }
+    /// Whether the labels only define middlewares, for the routers of other services.
+    var definesOnlyMiddlewares: Bool { hasMiddlewares && routers.isEmpty && services.isEmpty && unknownLabels.isEmpty }
+
+    /// A copy that also has the middlewares which its routers name, and which only other services define.
+    func borrowingMiddlewares(from stack: [TraefikLabels]) -> TraefikLabels {
+        var copy = self
+        let named = routers.values.flatMap { Self.list($0["middlewares"]) }.map(Self.localName)
+        for name in Set(named) where middlewares[name] == nil {
+            let definitions = Set(stack.compactMap { $0.middlewares[name] })
+            copy.usesOthersMiddlewares = true
+            if definitions.count > 1 { copy.conflicts.insert(name) } else { copy.middlewares[name] = definitions.first }
+        }
+        return copy
     }
 
     /// Every quoted text of the rules that is a host name, because a rule that is refused cannot be parsed.
@@ -99,8 +118,10 @@ struct TraefikLabels: ProxySettings {
             var chain = TraefikMiddlewares()
             for middleware in Self.list(router["middlewares"]) {
                 guard let settings = middlewares[Self.localName(middleware)] else {
-                    throw Self.refusal(
-                        "the middleware \(middleware) of the router \(name) is not defined in this service")
+                    let fault =
+                        conflicts.contains(Self.localName(middleware))
+                        ? "has different definitions in this stack" : "is not defined in the labels of this stack"
+                    throw Self.refusal("the middleware \(middleware) of the router \(name) \(fault)")
                 }
                 try chain.append(settings, named: middleware, &translation.notes)
             }

@@ -71,6 +71,35 @@ import Testing
         }
     }
 
+    /// A service without a router, which defines the middleware `m`.
+    private static func definer(_ name: String, allowing range: String, keys: String = "", enable: Bool = true)
+        -> String
+    {
+        let labels = ["traefik.enable=\(enable)", "traefik.http.middlewares.m.ipallowlist.sourcerange=\(range)"]
+        return "\(name): {image: i, labels: \(list(labels)), \(keys)}"
+    }
+
+    @Test(arguments: ["m", "m@docker"], ["", "x-http: b.test"])
+    func aMiddlewareServesTheOtherServices(name: String, keys: String) throws {
+        let own = try traefik(["routers.a.middlewares=m", "middlewares.m.ipallowlist.sourcerange=10.0.0.0/8"])
+        let others = ["a", "z"].map { Self.definer($0, allowing: "10.0.0.0/8", keys: $0 == "a" ? keys : "") }
+        let plan = try traefik(["routers.a.middlewares=\(name)"], others: others.joined(separator: "\n  "))
+        #expect(try routes(plan).count == 1 && routes(plan) == routes(own))
+        #expect(plan.warnings.isEmpty)
+    }
+
+    @Test func aMiddlewareWithTwoDefinitionsServesOnlyTheirOwnServices() throws {
+        let others = Self.definer("a", allowing: "10.0.0.0/8") + "\n  " + Self.definer("z", allowing: "0.0.0.0/0")
+        try expectRefusal(traefik(["routers.a.middlewares=m"], others: others), "has different definitions")
+        let own = ["routers.a.middlewares=m", "middlewares.m.ipallowlist.sourcerange=192.0.2.0/24"]
+        #expect(try routes(traefik(own, others: others)) == routes(traefik(own)))
+    }
+
+    @Test func theMiddlewaresOfADisabledServiceServeNobody() throws {
+        let other = Self.definer("a", allowing: "10.0.0.0/8", enable: false)
+        try expectRefusal(traefik(["routers.a.middlewares=m"], others: other), "is not defined")
+    }
+
     @Test func whiteSpaceInAPathIsNotDropped() throws {
         try expectRefusal(traefik([], rule: "Host(`a.test`) && PathPrefix(`/a b`)"), "is not a path prefix")
     }
