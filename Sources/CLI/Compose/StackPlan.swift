@@ -49,6 +49,10 @@ public struct StackPlan: Hashable, Sendable {
     public var checkout: String?
     /// Whether a deployment copies the sources of ``ServicePlan/relativeBinds`` to the nodes.
     public var shipsFiles = false
+    /// The networks that are attachable only because one of their services binds the API's socket. An existing one
+    /// stays as it is.
+    public var runnerNetworks: Set<String> = []
+    public var listedRanges: [ListedRanges] = []
 }
 
 /// A bind whose source is a relative path in the compose file.

@@ -104,11 +104,19 @@ package struct StackObjects {
         }
     }
 
+    /// Whether a deployment makes an existing network attachable: the files ask for that, and it is the stack's own.
+    static func opens(_ network: Docker.Network, _ spec: NetworkSpec, of plan: StackPlan) -> Bool {
+        spec.isAttachable && !network.Attachable && !plan.runnerNetworks.contains(spec.name)
+            && network.Labels[StackLabels.namespace] == plan.name
+    }
+
     /// Returns the first setting in which an existing network differs from the spec.
-    static func difference(_ network: Docker.Network, _ spec: NetworkSpec) -> String? {
+    static func difference(_ network: Docker.Network, _ spec: NetworkSpec, of plan: StackPlan) -> String? {
         if network.Labels != spec.labels { return "set of labels" }
         if network.Internal != spec.isInternal { return "value of internal" }
-        if network.Attachable != spec.isAttachable { return "value of attachable" }
+        if network.Attachable != spec.isAttachable, !plan.runnerNetworks.contains(spec.name) {
+            return "value of attachable"
+        }
         let config = network.IPAM.Config?.first
         if let wanted = spec.subnet, config?.Subnet != wanted.description { return "subnet" }
         if let wanted = spec.range, config?.IPRange != wanted.description { return "ip_range" }

@@ -97,8 +97,10 @@ private struct ChangeReview {
             }
             found += confinement.refusals(ofBindings: service, before: stored?.volumeBindings ?? [])
         case (.network(let network), nil): found = confinement.refusals(of: network.spec)
-        case (.network(let network), .network(let stored)?) where network.spec == stored.spec && !stored.spec.isIngress:
-            break
+        case (.network(let network), .network(var stored)?) where !stored.spec.isIngress:
+            // A deployer may create an attachable network, and so may make its own one attachable.
+            if network.spec.isAttachable { stored.spec.isAttachable = true }
+            guard network.spec == stored.spec else { throw refusal(object, "only administrators make this change") }
         case (.secret(let secret), nil): found = confinement.refusals(ofName: secret.name, "secret")
         case (.config(let config), nil): found = confinement.refusals(ofName: config.name, "config")
         case (.secret(let secret), .secret(let stored)?) where secret.name == stored.name: break

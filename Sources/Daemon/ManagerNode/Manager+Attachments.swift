@@ -17,7 +17,12 @@ extension Manager {
             throw Failure(.invalidArgument, "network \(text) is ambiguous (\(found.count) matches found)")
         }
         guard let network = found.first else { throw Failure(.notFound, "network \(text) not found") }
-        if let refusal = network.attachmentError { throw refusal }
+        if let refusal = network.attachmentError {
+            guard let stack = network.spec.labels[ClusterTask.stackLabel] else { throw refusal }
+            throw Failure(
+                refusal.code,
+                "\(refusal.message), or write `attachable: true` in the file of stack \(stack), and deploy it")
+        }
         return try await allocated(network)
     }
 

@@ -29,6 +29,8 @@ public final class ContainerFiles: Sendable {
     private let counting: BlockingPool
     private let layerSizes = LayerSizeCache()
     private let uploads = Mutex(0)
+    /// The containers whose binds are being read.
+    private let inspected = Mutex<Set<String>>([])
     private let turns = UploadLimiter(ContainerFileLimits.foldersAtOnce)
 
     public init() throws {
@@ -46,6 +48,32 @@ public final class ContainerFiles: Sendable {
     public func status(of path: String, in tree: ContainerTree) async throws -> FileStatus {
         let view = try await TreeView.withMounts(tree, for: .reading)
         return try await copying.run { try ContainerFiles.status(of: path, in: view, tree) }
+    }
+
+    /// The binds of regular files that have changed since a running container's start.
+    public func changedBinds(in tree: ContainerTree, since start: Timestamp) async throws -> [(
+        target: String, isReplaced: Bool
+    )] {
+        // A share may hang, so each container gets one thread at most, and none of the pool.
+        guard inspected.withLock({ $0.insert(tree.upper).inserted }) else { return [] }
+        defer { inspected.withLock { _ = $0.remove(tree.upper) } }
+        let sources: [(target: String, modified: Timestamp, size: Int64)] = try await OwnThread.run("binds") {
+            tree.mounts.compactMap { mount in
+                var status = stat()
+                guard case .path(let path) = mount.source, stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG
+                else { return nil }
+                return (mount.target, .zero + Duration(status.st_mtim), Int64(status.st_size))
+            }
+        }
+        var changed: [(target: String, isReplaced: Bool)] = []
+        for (target, modified, size) in sources {
+            guard let seen = try? await status(of: target, in: tree), seen.linkTarget.isEmpty else { continue }
+            // A write between the two readings makes the container's view the newer one.
+            let isReplaced =
+                (seen.modified, seen.sizeBytes) != (modified, size) && seen.modified <= max(start, modified)
+            if isReplaced || modified > start { changed.append((target, isReplaced)) }
+        }
+        return changed
     }
 
     /// Returns the status of the path and an archive of its content.

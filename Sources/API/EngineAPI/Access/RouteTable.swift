@@ -158,7 +158,7 @@ extension CallerRoute {
 extension NetworkRoute {
     var access: RouteAccess {
         switch self {
-        case .create: .deploy(.filtered)
+        case .create, .makeAttachable: .deploy(.filtered)
         case .prune, .connect, .disconnect: .admin
         }
     }
@@ -328,7 +328,8 @@ extension ContainerRoute {
 extension ContainerFileRoute {
     var access: RouteAccess {
         switch self {
-        case .status(let name), .read(let name), .write(let name), .changes(let name), .export(let name):
+        case .status(let name), .read(let name), .write(let name), .changes(let name), .changedBinds(let name),
+            .export(let name):
             .deploy(.inside(name))
         case .commit: .admin
         }

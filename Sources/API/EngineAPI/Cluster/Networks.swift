@@ -10,7 +10,7 @@ import Primitives
 /// Network routes besides those of ``ObjectKind``.
 enum NetworkRoute: SubjectRoute {
     case create, prune
-    case connect(String), disconnect(String)
+    case connect(String), disconnect(String), makeAttachable(String)
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         guard method == .post else { return nil }
@@ -19,6 +19,7 @@ enum NetworkRoute: SubjectRoute {
         case (2, "prune"): self = .prune
         case (3, "connect"): self = .connect(path[1])
         case (3, "disconnect"): self = .disconnect(path[1])
+        case (3, "attachable"): self = .makeAttachable(path[1])
         default: return nil
         }
     }
@@ -29,6 +30,7 @@ enum NetworkRoute: SubjectRoute {
         case .prune: try await api.networkPrune(exchange)
         case .connect(let name): try await api.networkConnect(name, exchange)
         case .disconnect(let name): try await api.networkDisconnect(name, exchange)
+        case .makeAttachable(let name): try await api.makeAttachable(name)
         }
     }
 }
@@ -109,6 +111,20 @@ extension EngineAPI {
             }
             return [network.removal]
         }
+    }
+
+    fileprivate func makeAttachable(_ name: String) async throws -> Response {
+        try await write { tables in
+            var network = try Lookup.network(name, in: tables)
+            try require(.whole, of: network.spec.labels[ClusterTask.stackLabel], "POST /networks/\(name)/attachable")
+            if network.spec.isIngress {
+                throw Failure(.invalidArgument, "network \(name) is the ingress network, which cannot be attachable")
+            }
+            if network.spec.isAttachable { return [] }
+            network.spec.isAttachable = true
+            return [.update(.network(network), bySpec: true)]
+        }
+        return Reply.empty()
     }
 
     /// Checks this node's networks. Also works on workers and outside a cluster.

@@ -8,7 +8,7 @@ import Primitives
 /// Routes for containers' files: archive upload and download, diff against the image, export and commit.
 enum ContainerFileRoute: SubjectRoute {
     case status(String), read(String), write(String)
-    case changes(String), export(String), commit
+    case changes(String), changedBinds(String), export(String), commit
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         if method == .post, path == ["commit"] {
@@ -21,6 +21,7 @@ enum ContainerFileRoute: SubjectRoute {
         case (.get, "archive"): self = .read(path[1])
         case (.put, "archive"): self = .write(path[1])
         case (.get, "changes"): self = .changes(path[1])
+        case (.get, "binds"): self = .changedBinds(path[1])
         case (.get, "export"): self = .export(path[1])
         default: return nil
         }
@@ -39,6 +40,7 @@ enum ContainerFileRoute: SubjectRoute {
         case .changes(let name):
             return try Reply.json(
                 try await files.changes(in: name).map { Docker.FileChange(Path: $0.path, Kind: $0.kind.rawValue) })
+        case .changedBinds(let name): return try Reply.json(try await files.changedBinds(of: name))
         case .export(let name): return Reply.archive(try await files.export(name), to: exchange)
         case .commit: return try await Self.commit(exchange, files, api.remote)
         }

@@ -120,7 +120,7 @@ final class RequestFigures: Sendable {
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
         "maintenance", "placement", "problems", "promote", "run",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
-        "password", "reboot", "restart", "restore", "variables", "values",
+        "attachable", "binds", "password", "reboot", "restart", "restore", "variables", "values",
         "resume", "revisions", "slots", "folders", "source", "sync", "ticket", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit", "draft",

@@ -19,6 +19,8 @@ public protocol ContainerFilePort: Sendable {
 
     /// The paths at which the container's files differ from its image's.
     func changes(in container: String) async throws -> [ContainerFileChange]
+    /// The bound files that have changed since the container's start; none if it is not running.
+    func changedBinds(of container: String) async throws -> [Docker.ChangedBind]
     /// All files as one archive, excluding mounts.
     func export(_ container: String) async throws -> ArchiveBody
     func sizes(of container: String) async throws -> ContainerSizes

@@ -116,6 +116,8 @@ struct StackReader {
             do throws(ComposeError) { try policy.check(services, &diagnostics) } catch { try miss(error) }
         }
         let used = Set(services.flatMap(\.networks).map(\.network))
+        let runnerNetworks = openNetworks(ofRunnersAmong: services, root["networks"])
+        let listedRanges = findDockerAddresses(in: services, root["services"])
         // A volume that no service uses is never created.
         let moves = volumeMoves.filter { move in services.contains { $0.spec.mounts(move.volume) } }
         for move in moves {
@@ -140,7 +142,8 @@ struct StackReader {
             clearVariables: diagnostics.fileVariables.subtracting(loader.clearText.variables.keys).subtracting(
                 loader.stored.keys),
             unsetInLines: diagnostics.unsetInLines, externalVolumes: externalVolumes,
-            checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil)
+            checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil,
+            runnerNetworks: runnerNetworks, listedRanges: listedRanges)
     }
 
     static let defaultNetwork = "default"
@@ -443,6 +446,26 @@ extension StackReader {
             networks[network.key] = .created(spec)
         }
         return networks
+    }
+
+    /// Makes the networks of the services that bind the API's socket attachable, unless the files state `attachable`.
+    /// A CI runner starts its jobs there as plain containers.
+    ///
+    /// - Returns: the names of these networks.
+    private mutating func openNetworks(ofRunnersAmong services: [ServicePlan], _ section: Field?) -> Set<String> {
+        let sockets = ["/run/docker.sock", "/run/swarm/swarm.sock"].flatMap { [$0, "/var" + $0] }
+        let runners = services.filter { service in
+            service.spec.task.container.mounts.contains { sockets.contains($0.boundPath?.plainPath ?? "") }
+        }
+        let used = Set(runners.flatMap(\.networks).map(\.network))
+        var opened: Set<String> = []
+        for case (let key, .created(var spec)) in networks
+        where used.contains(spec.name) && section?[key]?["attachable"] == nil {
+            spec.isAttachable = true
+            networks[key] = .created(spec)
+            opened.insert(spec.name)
+        }
+        return opened
     }
 
     /// Reads `encrypted` and the MTU. Other options only cause a warning, because single-host files often have bridge

@@ -20,7 +20,7 @@ struct ObjectWriter {
     }
 
     private func write(_ spec: NetworkSpec, _ objects: inout StackObjects, _ made: inout Created) async throws {
-        if objects.networks.contains(where: { $0.Name == spec.name }) { return keep(spec, objects) }
+        if objects.networks.contains(where: { $0.Name == spec.name }) { return try await keep(spec, &objects) }
         let id = try await create("networks", spec.name, as: .network, &objects, &made) {
             do {
                 let request = Docker.NetworkCreate(stack: spec)
@@ -32,15 +32,25 @@ struct ObjectWriter {
                 throw failure
             }
         }
-        guard let id else { return keep(spec, objects) }
+        guard let id else { return try await keep(spec, &objects) }
         objects.networks.append(try await engine.get(["networks", id]))
     }
 
-    /// Warns if an existing network differs, because it is never changed.
-    private func keep(_ spec: NetworkSpec, _ objects: StackObjects) {
-        guard let existing = objects.networks.first(where: { $0.Name == spec.name }),
-            let difference = StackObjects.difference(existing, spec)
-        else { return }
+    /// Makes an existing network attachable if the files ask for that. Warns about other differences, which stay.
+    private func keep(_ spec: NetworkSpec, _ objects: inout StackObjects) async throws {
+        guard let index = objects.networks.firstIndex(where: { $0.Name == spec.name }) else { return }
+        if StackObjects.opens(objects.networks[index], spec, of: plan) {
+            do {
+                try await engine.send("POST", ["networks", objects.networks[index].Id, "attachable"])
+                objects.networks[index].Attachable = true
+                reporter.say("Updating network \(spec.name): it is attachable now")
+            } catch let failure as CommandFailure
+                where [403, 404].contains(failure.httpStatus) || failure.isBlockedByProxy
+            {
+                // Managers before 0.9.0 lack the route, and a proxy may not pass it.
+            }
+        }
+        guard let difference = StackObjects.difference(objects.networks[index], spec, of: plan) else { return }
         engine.output.warning(
             "network \(spec.name) exists with another \(difference) and is not changed; to replace it, "
                 + "give it another name in the file")

@@ -140,6 +140,7 @@ extension DeploymentReview {
                     "services \(conflict.successor) and \(conflict.formerName) both write to volume \(conflict.volume)")
             }
         }
+        notices += WarningSummary.lines(plan.hintsOnRanges(among: survey.objects.networks))
         notices += await SharedVolume.notices(for: plan, engine) + neighbors
     }
 

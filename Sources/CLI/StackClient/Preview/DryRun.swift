@@ -84,8 +84,12 @@ struct DryRun {
     private func describeObjects(_ objects: StackObjects) -> [StackPreview.Object] {
         var found: [StackPreview.Object] = []
         for case .created(let spec) in plan.networks {
-            if let existing = objects.networks.first(where: { $0.Name == spec.name }) {
-                guard let difference = StackObjects.difference(existing, spec) else { continue }
+            if var existing = objects.networks.first(where: { $0.Name == spec.name }) {
+                if StackObjects.opens(existing, spec, of: plan) {
+                    existing.Attachable = true
+                    found.append(.init(kind: "network", name: spec.name, action: .update, note: "becomes attachable"))
+                }
+                guard let difference = StackObjects.difference(existing, spec, of: plan) else { continue }
                 let note =
                     "exists with another \(difference) and is not changed; to replace it, give it another name in the file"
                 found.append(StackPreview.Object(kind: "network", name: spec.name, action: .none, note: note))

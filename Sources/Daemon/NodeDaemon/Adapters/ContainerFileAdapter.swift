@@ -73,6 +73,16 @@ struct ContainerFileAdapter: ContainerFilePort {
         }
     }
 
+    func changedBinds(of container: String) async throws -> [Docker.ChangedBind] {
+        let details = try await containers.container(container)
+        guard details.state.pid > 0, let start = details.state.startedAt else { return [] }
+        var tree = try await tree(details, container)
+        tree.mounts.removeAll { mount in !details.mounts.contains { $0.kind == "bind" && $0.target == mount.target } }
+        return try await files.changedBinds(in: tree, since: start).map {
+            Docker.ChangedBind(Destination: $0.target, Replaced: $0.isReplaced)
+        }
+    }
+
     func export(_ container: String) async throws -> ArchiveBody {
         let details = try await containers.container(container)
         let archive = try await files.export(try await tree(details, container))

@@ -66,6 +66,7 @@ import Testing
         "POST /containers/BOX/resize", "POST /containers/BOX/exec", "POST /containers/BOX/attach",
         "GET /containers/BOX/attach/ws", "POST /containers/BOX/forward", "HEAD /containers/BOX/archive",
         "GET /containers/BOX/archive", "PUT /containers/BOX/archive", "GET /containers/BOX/changes",
+        "GET /containers/BOX/binds", "POST /networks/shop_net/attachable",
         "GET /containers/BOX/export", "GET /exec/EXEC/json", "POST /exec/EXEC/resize", "POST /exec/EXEC/start",
         "GET /images/shop/web:1/json", "GET /images/shop/web:1/history", "GET /images/shop/web:1/files",
         "GET /images/shop/web:1/get", "GET /images/get?names=shop/web:1", "POST /images/shop/web:1/tag?repo=shop/two",

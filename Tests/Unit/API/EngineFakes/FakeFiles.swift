@@ -1,4 +1,5 @@
 import ClusterModel
+public import DockerSchema
 public import EngineAPI
 import NIOCore
 import Primitives
@@ -42,6 +43,8 @@ public actor FakeFiles: ContainerFilePort {
         for try await piece in archive { bytes += piece.readableBytesView }
         written = (path, options, bytes)
     }
+
+    public func changedBinds(of container: String) -> [Docker.ChangedBind] { [] }
 
     public func changes(in container: String) -> [ContainerFileChange] {
         [

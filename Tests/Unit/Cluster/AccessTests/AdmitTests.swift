@@ -93,6 +93,19 @@ import Testing
         #expect(lifts { $0.isIngress = true } == [nil])
     }
 
+    @Test func aDeployerMakesOnlyItsOwnNetworkAttachable() throws {
+        let teams = try TwoTeams()
+        func isAdmitted(_ name: String, _ change: (inout NetworkSpec) -> Void = { _ in }) throws -> Bool {
+            var network = try #require(teams.tables.network(named: name))
+            network.spec.isAttachable = true
+            change(&network.spec)
+            return teams.refusals(.update(.network(network), bySpec: true)).isEmpty
+        }
+        #expect(try isAdmitted("shop_net"))
+        #expect(try !isAdmitted("blog_net"))
+        #expect(try !isAdmitted("shop_net") { $0.isInternal = true })
+    }
+
     @Test func anAmbiguousVolumeStaysWithTheStackThatHasIt() throws {
         let (short, long) = (web.mounting(.named("shop_a_b")), TwoTeams.spec("shop_a").mounting(.named("shop_a_b")))
         var teams = try TwoTeams()

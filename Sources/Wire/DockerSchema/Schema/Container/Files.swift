@@ -32,6 +32,15 @@ extension Docker {
         }
     }
 
+    /// Not in Docker's API: a bound file that has changed since its container's start.
+    public struct ChangedBind: Codable, Hashable, Sendable {
+        public var Destination: String
+        /// Whether the source is another file now, which the container does not see. Otherwise it was written to.
+        public var Replaced: Bool
+
+        public init(Destination: String, Replaced: Bool) { (self.Destination, self.Replaced) = (Destination, Replaced) }
+    }
+
     /// The response to a commit.
     public struct Committed: Codable, Hashable, Sendable {
         public var Id: String

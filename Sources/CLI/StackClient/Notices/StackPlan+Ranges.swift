@@ -1,0 +1,37 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Primitives
+
+extension StackPlan {
+    /// A hint for each setting that lists one of Docker's ranges, and none that reaches into its service's networks.
+    ///
+    /// - Parameter existing: the cluster's networks.
+    func hintsOnRanges(among existing: [Docker.Network]) -> [ComposeWarning] {
+        func subnet(of network: Docker.Network?) -> IPv4Network? {
+            IPv4Network(network?.IPAM.Config?.first?.Subnet ?? "")
+        }
+        var subnets: [String: IPv4Network] = [:]
+        for case .created(let spec) in networks { subnets[spec.name] = spec.subnet }
+        for network in existing { subnets[network.Name] = subnet(of: network) }
+        let ingress = subnet(of: existing.first(where: \.Ingress))
+        return listedRanges.compactMap { setting in
+            guard let service = service(named: setting.service) else { return nil }
+            let names = service.networks.map(\.network).filter { PredefinedNetwork(rawValue: $0) == nil }
+            let hasRoute = !service.spec.httpRoutes.isEmpty
+            var own = names.compactMap { subnets[$0] }
+            // A new network gets its subnet from the same pool as `ingress`.
+            if let ingress, hasRoute || own.count < names.count { own.append(ingress) }
+            if own.isEmpty || own.contains(where: { setting.ranges.contains(where: $0.overlaps) }) { return nil }
+            var remedies = names.map { name in
+                subnets[name].map { "\($0) for \(name)" }
+                    ?? "the subnet that `swarmctl network inspect \(name)` will show"
+            }
+            if hasRoute, let ingress { remedies = ["\(ingress) for the front door"] }
+            return ComposeWarning(
+                "\(setting.path) lists a range in Docker's \(ListedRanges.dockerPool), but none that covers the service's "
+                    + "networks: if it means a proxy or other containers, add \(remedies.joined(separator: ", or "))",
+                at: setting.place, cause: .hint)
+        }
+    }
+}
