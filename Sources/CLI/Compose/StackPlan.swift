@@ -206,6 +206,8 @@ public enum NetworkPlan: Hashable, Sendable {
     /// Must already exist, or the deployment fails.
     case external(name: String, place: Place)
 
+    var spec: NetworkSpec? { if case .created(let spec) = self { spec } else { nil } }
+
     public var name: String {
         switch self {
         case .created(let spec): spec.name

@@ -19,9 +19,8 @@ extension Manager {
         guard let network = found.first else { throw Failure(.notFound, "network \(text) not found") }
         if let refusal = network.attachmentError {
             guard let stack = network.spec.labels[ClusterTask.stackLabel] else { throw refusal }
-            throw Failure(
-                refusal.code,
-                "\(refusal.message), or write `attachable: true` in the file of stack \(stack), and deploy it")
+            let remedy = "write `attachable: true` in the file of stack \(stack), and deploy it"
+            throw Failure(refusal.code, "\(refusal.message), or \(remedy)")
         }
         return try await allocated(network)
     }

@@ -50,12 +50,10 @@ public final class ContainerFiles: Sendable {
         return try await copying.run { try ContainerFiles.status(of: path, in: view, tree) }
     }
 
-    /// The binds of regular files that have changed since a running container's start.
-    public func changedBinds(in tree: ContainerTree, since start: Timestamp) async throws -> [(
-        target: String, isReplaced: Bool
-    )] {
+    /// The targets of the bound files that have changed since the container's start; true for a replaced one.
+    public func changedBinds(in tree: ContainerTree, since start: Timestamp) async throws -> [String: Bool] {
         // A share may hang, so each container gets one thread at most, and none of the pool.
-        guard inspected.withLock({ $0.insert(tree.upper).inserted }) else { return [] }
+        guard inspected.withLock({ $0.insert(tree.upper).inserted }) else { return [:] }
         defer { inspected.withLock { _ = $0.remove(tree.upper) } }
         let sources: [(target: String, modified: Timestamp, size: Int64)] = try await OwnThread.run("binds") {
             tree.mounts.compactMap { mount in
@@ -65,13 +63,13 @@ public final class ContainerFiles: Sendable {
                 return (mount.target, .zero + Duration(status.st_mtim), Int64(status.st_size))
             }
         }
-        var changed: [(target: String, isReplaced: Bool)] = []
+        var changed: [String: Bool] = [:]
         for (target, modified, size) in sources {
             guard let seen = try? await status(of: target, in: tree), seen.linkTarget.isEmpty else { continue }
             // A write between the two readings makes the container's view the newer one.
             let isReplaced =
                 (seen.modified, seen.sizeBytes) != (modified, size) && seen.modified <= max(start, modified)
-            if isReplaced || modified > start { changed.append((target, isReplaced)) }
+            if isReplaced || modified > start { changed[target] = isReplaced }
         }
         return changed
     }

@@ -36,6 +36,8 @@ MEANT = [
     ("030-*", "*/corpus_*review/TaskTemplate.Networks", "Docker ignores container_name"),
     ("082-*", "*/corpus_app/TaskTemplate.Networks", "Docker ignores container_name"),
     ("ports.yml", "*/corpus_address/EndpointSpec.Ports", "Docker publishes on all addresses"),
+    *((f"{number}-*", "networks/*/Attachable", "a service binds the API's socket: docs/apps/networks.md")
+      for number in "016 018 022 026 032 046 048 084".split()),
     ("numbers.yml", "*", "numbers and dates are as written: 1.10 stays 1.10"),
     ("090-*", "*", "volumes: [volume1] is no path, which Docker's managers find out"),
     ("110-*", "*", "node.id == nothing, likewise"),

@@ -24,10 +24,8 @@ extension StackReader {
     ///
     /// - Returns: the settings with Docker's ranges. The cluster's subnets decide whether they get a hint.
     mutating func findDockerAddresses(in services: [ServicePlan], _ section: Field?) -> [ListedRanges] {
-        let isDeclared = networks.values.contains { network in
-            guard case .created(let spec) = network, let address = IPv4Address(Self.dockerGateway) else { return false }
-            return spec.subnet?.contains(address) == true
-        }
+        let subnets = networks.values.compactMap(\.spec?.subnet)
+        let isDeclared = IPv4Address(Self.dockerGateway).map { own in subnets.contains { $0.contains(own) } } == true
         var listed: [ListedRanges] = []
         for service in services {
             guard let field = section?[service.key] else { continue }

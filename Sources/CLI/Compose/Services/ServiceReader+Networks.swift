@@ -23,41 +23,32 @@ extension ServiceReader {
             let use = try use(of: network, settings)
             if uses[use.network] == nil { uses[use.network] = use }
         }
-        let sorted = uses.values.sorted { $0.network < $1.network }
-        checkInterfaces(
-            sorted.compactMap { use in
-                named.first { stack.networks[$0.name]?.name == use.network }.map { (use.network, $0.settings) }
-            })
-        return sorted
+        checkInterfaces(named.compactMap { item in stack.networks[item.name].map { ($0, item.settings) } })
+        return uses.values.sorted { $0.network < $1.network }
     }
 
     /// Warns about `interface_name` and `gw_priority`, unless a task is as they ask. Its interfaces are in the order of
     /// the networks' names, and the first one that is not internal has the default route.
-    private mutating func checkInterfaces(_ all: [(name: String, settings: Field?)]) {
-        let own = all.filter { PredefinedNetwork(rawValue: $0.name) == nil }
-        for network in all {
-            let interface = own.firstIndex { $0.name == network.name }.map { "eth\($0)" }
-            guard let field = network.settings?.written("interface_name"), field.element.text != interface else {
-                continue
-            }
+    private mutating func checkInterfaces(_ uses: [(network: NetworkPlan, settings: Field?)]) {
+        let all = uses.sorted { $0.network.name < $1.network.name }
+        let own = all.map(\.network.name).filter { PredefinedNetwork(rawValue: $0) == nil }
+        for (network, settings) in all {
+            let interface = own.firstIndex(of: network.name).map { "eth\($0)" }
+            guard let field = settings?.written("interface_name"), field.element.text != interface else { continue }
             let advice = interface.map { ": the interface is \($0), so write that here and in the program's settings" }
             stack.diagnostics.unsupported(field, advice: advice ?? "")
         }
         func priority(_ settings: Field?) -> Double { Double(settings?["gw_priority"]?.element.text ?? "") ?? 0 }
-        let exits = all.filter { network in
-            !stack.networks.values.contains {
-                if case .created(let spec) = $0 { spec.name == network.name && spec.isInternal } else { false }
-            }
-        }
-        guard let actual = exits.first(where: { PredefinedNetwork(rawValue: $0.name) == nil }),
+        let exits = all.filter { $0.network.spec?.isInternal != true }
+        guard let actual = exits.first(where: { own.contains($0.network.name) }),
             let wanted = exits.max(by: { priority($0.settings) < priority($1.settings) }),
             priority(wanted.settings) > priority(actual.settings),
             let field = wanted.settings?.written("gw_priority") ?? actual.settings?["gw_priority"]
         else { return }
         stack.diagnostics.unsupported(
             field,
-            advice: ": the default route is in \(actual.name), the first network by name. Write `internal: true` for "
-                + "that network, or a `name` that sorts after \(wanted.name)")
+            advice: ": the default route is in \(actual.network.name), the first network by name. Write "
+                + "`internal: true` for that network, or a `name` that sorts after \(wanted.network.name)")
     }
 
     private mutating func use(of network: NetworkPlan, _ settings: Field?) throws(ComposeError) -> NetworkUse {

@@ -157,7 +157,7 @@ struct ServiceReader {
             let isUnnamed = statedImage == nil
             build?.isDue = isUnnamed || service.written("pull_policy")?.element.text == "build"
         case "pull_policy": looksUpImage = try readPullPolicy(field)
-        case "pull_refresh_after": stack.diagnostics.unsupported(field, advice: Self.pullAdvice())
+        case "pull_refresh_after": stack.diagnostics.unsupported(field, advice: Self.pullAdvice)
         // Read by `readServiceLimits`, together with `deploy`.
         case "scale", "cpus", "cpu_count", "cpu_percent", "mem_limit", "mem_reservation", "pids_limit", "cpu_period",
             "cpu_quota", "cpu_rt_period", "cpu_rt_runtime":
@@ -177,10 +177,9 @@ struct ServiceReader {
         }
     }
 
-    private static func pullAdvice(_ schedule: String = "0 4 * * *") -> String {
-        ": by default each deployment takes the tag's newest image. Write `pull_policy: always`, or "
-            + "`x-auto-update: \"\(schedule)\"` for updates without a deployment"
-    }
+    private static let pullAdvice =
+        ": by default each deployment takes the tag's newest image. Write `pull_policy: always`, or a schedule such as "
+        + "`x-auto-update: \"0 4 * * *\"` for updates without a deployment"
 
     /// - Returns: whether every deployment resolves the image's tag again.
     private mutating func readPullPolicy(_ field: Field) throws(ComposeError) -> Bool {
@@ -189,9 +188,8 @@ struct ServiceReader {
         case "", "missing", "if_not_present": return false
         case "build" where service.written("build") != nil: return false
         case let timed where ["daily", "weekly", "refresh"].contains(timed) || timed.hasPrefix("every_"):
-            let schedule = timed == "weekly" ? "0 4 * * 0" : "0 4 * * *"
-            stack.diagnostics.warn(
-                "\(field.path) \(timed) sets no interval" + Self.pullAdvice(schedule), at: field.keyPlace, cause: .hint)
+            let text = "\(field.path) \(timed) sets no interval" + Self.pullAdvice
+            stack.diagnostics.warn(text, at: field.keyPlace, cause: .hint)
             return false
         case let other:
             stack.diagnostics.warn(

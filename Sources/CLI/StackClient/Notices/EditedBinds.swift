@@ -59,9 +59,7 @@ struct EditedBinds {
         guard !specs.isEmpty, let snapshot = try? await StackSnapshot(at: plan.name, engine) else { return }
         let tasks = snapshot.services.filter { specs[$0.ID] != nil }.flatMap { service in
             let (all, current) = snapshot.tasks(of: service)
-            return all.filter {
-                current.contains($0.ID) && $0.Status.State == "running" && $0.DesiredState == "running"
-            }
+            return all.filter { current.contains($0.ID) && $0.Status.State == "running" }
         }
         let requests = tasks.prefix(Self.tasksMax).map { task in
             let path = ["containers", task.ID, "binds"]
@@ -75,8 +73,7 @@ struct EditedBinds {
         defer { timer.cancel() }
         var changes: [String: Set<Docker.ChangedBind>] = [:]
         for (task, request) in zip(tasks, requests) {
-            let answer = try? await request.value
-            changes[task.ServiceID ?? "", default: []].formUnion(answer ?? [])
+            changes[task.ServiceID ?? "", default: []].formUnion((try? await request.value) ?? [])
         }
         for (id, spec) in specs.sorted(by: { $0.value.name < $1.value.name }) {
             if let hint = hint(for: spec, changes[id] ?? []) { engine.output.warning(hint) }

@@ -8,13 +8,10 @@ extension StackPlan {
     ///
     /// - Parameter existing: the cluster's networks.
     func hintsOnRanges(among existing: [Docker.Network]) -> [ComposeWarning] {
-        func subnet(of network: Docker.Network?) -> IPv4Network? {
-            IPv4Network(network?.IPAM.Config?.first?.Subnet ?? "")
-        }
         var subnets: [String: IPv4Network] = [:]
         for case .created(let spec) in networks { subnets[spec.name] = spec.subnet }
-        for network in existing { subnets[network.Name] = subnet(of: network) }
-        let ingress = subnet(of: existing.first(where: \.Ingress))
+        for network in existing { subnets[network.Name] = IPv4Network(network.IPAM.Config?.first?.Subnet ?? "") }
+        let ingress = existing.first(where: \.Ingress).flatMap { subnets[$0.Name] }
         return listedRanges.compactMap { setting in
             guard let service = service(named: setting.service) else { return nil }
             let names = service.networks.map(\.network).filter { PredefinedNetwork(rawValue: $0) == nil }
@@ -23,10 +20,7 @@ extension StackPlan {
             // A new network gets its subnet from the same pool as `ingress`.
             if let ingress, hasRoute || own.count < names.count { own.append(ingress) }
             if own.isEmpty || own.contains(where: { setting.ranges.contains(where: $0.overlaps) }) { return nil }
-            var remedies = names.map { name in
-                subnets[name].map { "\($0) for \(name)" }
-                    ?? "the subnet that `swarmctl network inspect \(name)` will show"
-            }
+            var remedies = names.map { subnets[$0]?.description ?? "the subnet in `swarmctl network inspect \($0)`" }
             if hasRoute, let ingress { remedies = ["\(ingress) for the front door"] }
             return ComposeWarning(
                 "\(setting.path) lists a range in Docker's \(ListedRanges.dockerPool), but none that covers the service's "

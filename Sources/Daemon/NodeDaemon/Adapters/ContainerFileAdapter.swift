@@ -78,9 +78,8 @@ struct ContainerFileAdapter: ContainerFilePort {
         guard details.state.pid > 0, let start = details.state.startedAt else { return [] }
         var tree = try await tree(details, container)
         tree.mounts.removeAll { mount in !details.mounts.contains { $0.kind == "bind" && $0.target == mount.target } }
-        return try await files.changedBinds(in: tree, since: start).map {
-            Docker.ChangedBind(Destination: $0.target, Replaced: $0.isReplaced)
-        }
+        let changed = try await files.changedBinds(in: tree, since: start)
+        return changed.sorted { $0.key < $1.key }.map { Docker.ChangedBind(Destination: $0.key, Replaced: $0.value) }
     }
 
     func export(_ container: String) async throws -> ArchiveBody {
