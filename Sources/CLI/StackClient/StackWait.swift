@@ -22,6 +22,8 @@ struct StackWait {
     var guests: Set<String> = []
     /// The options that deploy a crashing program without a failure; nil if the user cannot give any.
     var detachOptions: String?
+    /// The IDs of the tasks that had not ended before the plan's first step.
+    var formerTasks: Set<String> = []
 
     func run() async throws {
         var own = self
@@ -37,9 +39,11 @@ struct StackWait {
         defer { printer.end() }
         var data = DataWait()
         var mistakes = MistakeNotices()
+        mistakes.livingTasks = formerTasks
         while true {
             let look = try await StackSnapshot(at: stack, engine)
             look.confirm(&requested)
+            mistakes.warnOfKills(among: look.tasks, printer, engine)
             let present = Set(look.services.map(\.ID))
             if !present.isSuperset(of: requested.keys) || !ReplacedSpecs(among: look.services, requested).isEmpty {
                 let networks = try await engine.networkNames()
@@ -69,7 +73,8 @@ struct StackWait {
             if verdict == .converged {
                 printer.end()
                 if let failure = scope.overtaken { throw failure }
-                let findings = mistakes.findings(of: progress.services.flatMap(\.progress.running), among: look.tasks)
+                let findings = mistakes.findings(
+                    of: progress.services.flatMap(\.progress.running), among: look.tasks, services: look.services)
                 for warning in progress.services.compactMap(\.progress.portWarning) + findings {
                     engine.output.warning(warning)
                 }

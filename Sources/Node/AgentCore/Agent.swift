@@ -386,7 +386,8 @@ public struct Agent: Sendable {
         wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .running else { return [] }
-        health[id]?.onResult(exitCode: exitCode, now: now)
+        let isConverting = exitCode != 0 && mayConvertData(record)
+        health[id]?.onResult(exitCode: exitCode, mayConvertData: isConverting, now: now)
         guard let state = health[id]?.state, var container = record.status.container, container.health != state else {
             return []
         }
@@ -457,6 +458,7 @@ public struct Agent: Sendable {
             status.setError(record.status.unquotedError, quoting: record.status.quote)
             if status.error.isEmpty { status.error = "stopped while \(record.status.message)" }
         }
+        if exit.outlastedGrace { status.noteKill(afterGraceOf: record.task) }
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }
 

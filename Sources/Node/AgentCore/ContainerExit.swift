@@ -15,6 +15,8 @@ public struct ContainerExit: Hashable, Sendable {
     public var wasShutDown = false
     /// Whether swarmd had sent it a signal to stop.
     public var wasToldToStop = false
+    /// Whether swarmd killed it because it had not exited within its grace period.
+    public var outlastedGrace = false
 
     public init(
         code: Int32, error: String = "", wasOutOfMemory: Bool = false, startedAt: Timestamp? = nil,

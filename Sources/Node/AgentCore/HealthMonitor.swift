@@ -17,6 +17,8 @@ public struct HealthMonitor: Hashable, Sendable {
     private let startInterval: Duration?
     private let retries: Int
     private let startPeriodEnd: Instant
+    /// The end of the time in which ``onResult(exitCode:mayConvertData:now:)`` excuses failures.
+    private var conversionEnd: Instant?
     /// Failures of a starting container count only from this time on.
     private var countsAt: Instant
     /// Consecutive failures.
@@ -42,6 +44,7 @@ public struct HealthMonitor: Hashable, Sendable {
         startInterval = check.startInterval > .zero ? check.startInterval : nil
         retries = check.retries > 0 ? check.retries : AgentLimits.healthRetries
         startPeriodEnd = now + check.startPeriod
+        conversionEnd = now + AgentLimits.conversionTimeout
         countsAt = startPeriodEnd + interval
         let first =
             known == nil ? startInterval ?? StartProbing.pause(after: 0, interval: interval) : .healthStartInterval
@@ -56,14 +59,20 @@ public struct HealthMonitor: Hashable, Sendable {
         return [.probe(timeout: timeout)]
     }
 
+    /// The program listens at a port, so it is past any conversion of its data.
+    mutating func onListening() { conversionEnd = nil }
+
     /// Handles the check's exit code, which is nil if the check could not run or timed out.
-    public mutating func onResult(exitCode: Int32?, now: Instant) {
+    ///
+    /// - Parameter mayConvertData: whether failures count only once the program has listened, or has had its time.
+    public mutating func onResult(exitCode: Int32?, mayConvertData: Bool = false, now: Instant) {
+        let isExcused = mayConvertData && now < conversionEnd ?? now
         let effort = probingSince.map { now - $0 } ?? .zero
         probingSince = nil
         if exitCode == 0 {
             failures = 0
             state = .healthy
-        } else if state != .starting || now >= countsAt {
+        } else if state != .starting || now >= countsAt && !isExcused {
             countsAt = now + interval
             failures += 1
             if failures >= retries { state = .unhealthy }

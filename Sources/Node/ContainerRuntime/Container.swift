@@ -36,6 +36,7 @@ public final class Container: Sendable {
     /// See ``freezeMark``.
     let freezes = Mutex(0)
     private let stopRequest = Mutex(false)
+    private let graceExpiry = Mutex(false)
 
     init(
         _ runtime: ContainerRuntime, _ paths: ContainerPaths, _ connection: SupervisorConnection,
@@ -53,6 +54,9 @@ public final class Container: Sendable {
 
     /// Whether this handle has sent the stop signal, or another one that asks programs to exit.
     public var wasToldToStop: Bool { stopRequest.withLock { $0 } }
+
+    /// Whether a grace period of ``stop(signal:grace:willKill:)`` has ended before the program.
+    public var outlastedGrace: Bool { graceExpiry.withLock { $0 } }
 
     /// The program's start time as recorded by the supervisor, so it is the same after a reconnect.
     public var startedAt: Timestamp? { started.withLock { $0 } }
@@ -141,6 +145,7 @@ public final class Container: Sendable {
             // A paused container receives the signal only when it is unpaused.
             try await unpause()
             if let record = try await wait(upTo: grace) { return record }
+            graceExpiry.withLock { $0 = true }
         }
         await willKill()
         return try await kill()
@@ -343,7 +348,8 @@ extension Container {
     /// - Throws: ``Failure`` with a message for users.
     public func ask(
         port: UInt16, at addresses: [IPv4Address] = [], _ question: [UInt8] = [], within limit: Duration,
-        avoidsLoopback: Bool = false, isEnough: @escaping @Sendable ([UInt8]) -> Bool = { _ in true }
+        avoidsLoopback: Bool = false,
+        isEnough: @escaping @Sendable ([UInt8]) -> Bool = { $0.contains(UInt8(ascii: "\n")) }
     ) async throws -> [UInt8] {
         let network = SharedDescriptor(try openNetworkNamespace())
         let deadline = Clock.now + limit
@@ -390,7 +396,7 @@ private enum PortProbe {
             rest = rest.dropFirst(try InternetSocket.write(rest, to: socket))
         }
         var heard: [UInt8] = []
-        while heard.count < RuntimeLimits.probeAnswerBytes, !heard.contains(UInt8(ascii: "\n")) || !isEnough(heard) {
+        while heard.count < RuntimeLimits.probeAnswerBytes, !isEnough(heard) {
             try wait(for: POLLIN, on: socket, until: deadline)
             do throws(Errno) {
                 let piece = try socket.read(upTo: RuntimeLimits.probeAnswerBytes)

@@ -620,6 +620,7 @@ public actor Worker {
     }
 
     private func probed(_ id: TaskID, _ check: Healthcheck, _ probe: Docker.Health.Probe, exitCode: Int32?) async {
+        if agent.needsScan(beforeHealthOf: id) { await scanPorts(of: id) }
         var next = agent.healthMonitor(of: id)
         next?.onResult(exitCode: probe.completedExitCode, now: Clock.now)
         let isLacking =

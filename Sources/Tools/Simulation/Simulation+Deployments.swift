@@ -109,6 +109,7 @@ extension Simulation {
     private func newWish(_ tables: ClusterTables) -> StackWish {
         var wish = wholeWish(stack: chance.percent(85) ? "shop" : "blog")
         wish.isOfCommit = chance.percent(25)
+        wish.statesStartPeriod = !ConversionChecker.lateCheckSeeds.contains(options.seed)
         wish.rollsBack = wish.isOfCommit || chance.percent(65)
         wish.timeout = .seconds(chance.pick(10...30))
         if !wish.isOfCommit, chance.percent(40) {

@@ -46,7 +46,9 @@ extension Advice {
             guard let service = tables.service(named: name),
                 let route = service.spec.httpRoutes.first(where: { route in own.contains { $0.route == route.number } }
                 ),
-                !tables.tasks(of: service.id, desiring: .running).contains(where: \.refusesFormerHost)
+                case let tasks = tables.tasks(of: service.id, desiring: .running),
+                !tasks.contains(where: \.refusesFormerHost),
+                route.usesTLS || !tasks.contains(where: { $0.status.findings.contains(.speaksTLS) })
             else { return nil }
             return Advice(
                 kind: .refusedHost, subject: name,

@@ -19,7 +19,8 @@ extension ProblemSurvey {
             let isRepair = tasks.contains(where: \.status.isInMaintenance) && !tasks.contains(where: \.status.isServing)
             if service.isAsleep || isRepair || tables.maintenance(ofStack: service.spec.stack) != nil { return [] }
             let cause = causes[.service(service.id)]
-            var found = [unserved(service, tasks, cause), failing(service, entries)].compactMap { $0 }
+            let failure = lackingTLS(service, tasks) ?? failing(service, entries)
+            var found = [unserved(service, tasks, cause), failure].compactMap { $0 }
             for index in found.indices { found[index].cause = cause?.cause ?? cause?.id }
             return found
         }
@@ -61,6 +62,16 @@ extension ProblemSurvey {
             problem.details = [.open("its tasks have no port for this route: name the port in the route")]
             problem.remedies = [Self.routesRemedy]
         }
+        return problem
+    }
+
+    private func lackingTLS(_ service: Service, _ tasks: [ClusterTask]) -> Problem? {
+        let secure = tasks.filter { $0.status.isServing && $0.status.findings.contains(.speaksTLS) }
+        guard let task = secure.min(by: { $0.id < $1.id }), service.spec.httpRoutes.lacksTLS else { return nil }
+        var problem = Problem(
+            .routeFailing, .failure, of: service, "\(service.spec.name) cannot read the requests of its route",
+            since: min(now, task.status.stateSince))
+        (problem.details, problem.remedies) = (TaskFindings.speaksTLS.texts().map { .open($0) }, [Self.routesRemedy])
         return problem
     }
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import SwarmClient
 
@@ -121,6 +122,7 @@ struct Rollout {
         let own = Set(plan.networks.filter { if case .created = $0 { true } else { false } }.map(\.name))
         let guests = plan.services.filter { !own.isSuperset(of: $0.networks.map(\.network)) }
         stackWait.guests = Set(guests.map(\.spec.name))
+        stackWait.formerTasks = Set(deployment.former.facts.flatMap(\.tasks).filter { !$0.state.isTerminal }.map(\.id))
         if !scope.isOfCommit { stackWait.detachOptions = journal.rollsBack ? "--detach --on-failure keep" : "--detach" }
         defer { (journal.requested, journal.scope) = (stackWait.requested, stackWait.scope) }
         try await stackWait.watch()

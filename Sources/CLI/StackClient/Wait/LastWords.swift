@@ -120,6 +120,7 @@ extension Docker.Task {
     /// Nil for a job's task, and where the node's error has the remedy, as for ports.
     fileprivate var remedy: String? {
         if JobIteration != nil { return nil }
+        if Status.knownCause?.listenerFault != nil, !findings(among: .speaksTLS).isEmpty { return nil }
         if [.badAnswer, .unavailable].contains(Status.knownCause?.listenerFault) {
             return "It gets requests after its first answer below 500. To check another path, set x-readiness."
         }

@@ -10,7 +10,10 @@ package struct MistakeNotices {
     private var watch = MistakeWatch()
     private let start = ContinuousClock.now
     private var namedFindings: Set<String> = []
+    private var namedKills: Set<String?> = []
     private let blamesSettings: Bool
+    /// The IDs of the tasks that had not ended when the command began, or at a later look.
+    var livingTasks: Set<String> = []
 
     package init(blamesSettings: Bool = true) { self.blamesSettings = blamesSettings }
 
@@ -29,13 +32,28 @@ package struct MistakeNotices {
 
     /// The findings about the living tasks of the newest specs, each once, and for one task of a service.
     package mutating func findings(
-        _ kinds: TaskFindings = [.limits, .refusals, .lostVisitors], of facts: [TaskFacts], among tasks: [Docker.Task]
+        _ kinds: TaskFindings = [.limits, .refusals, .lostVisitors], of facts: [TaskFacts], among tasks: [Docker.Task],
+        services specs: [Docker.Service] = []
     ) -> [String] {
+        func current(_ task: Docker.Task) -> TaskFindings {
+            let labels = specs.first { $0.ID == task.ServiceID }?.Spec.Labels ?? [:]
+            return (try? HTTPRoute.all(in: labels))?.lacksTLS == true ? kinds : kinds.subtracting(.speaksTLS)
+        }
         let living = Set(facts.filter { $0.isCurrent && !$0.state.isTerminal }.map(\.id))
         var services: Set<String?> = []
         return tasks.filter { $0.Status.ContainerStatus?.Findings != nil && living.contains($0.ID) }.sortedByPlace
-            .filter { services.insert($0.ServiceID).inserted }.flatMap { $0.findings(among: kinds) }
+            .filter { services.insert($0.ServiceID).inserted }.flatMap { $0.findings(among: current($0)) }
             .filter { namedFindings.insert($0).inserted }
+    }
+
+    /// Warns of the tasks that were killed at the end of their grace period since the last look, for one of each service.
+    package mutating func warnOfKills(among tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient) {
+        let killed = tasks.filter { $0.Status.cause == .graceExpired && livingTasks.contains($0.ID) }
+        livingTasks = Set(tasks.filter { $0.Status.ContainerStatus?.PID ?? 0 != 0 }.map(\.ID))
+        for task in killed.sortedByPlace where namedKills.insert(task.ServiceID).inserted {
+            printer.end()
+            engine.output.warning("the former task \(task.place) was \(TerminalText.line(task.Status.Err ?? "")).")
+        }
     }
 
     /// - Parameter services: those that have not converged.

@@ -79,6 +79,7 @@ struct ServiceWait {
             let poll = try await look(at: service, &requested)
             let name = poll.service.Spec.Name ?? service
             var progress = poll.progress
+            mistakes.warnOfKills(among: poll.tasks, printer, engine)
             let awaited = poll.tasks.filter { slot?.isOfSlot(of: $0) ?? true }
             if slot != nil, case let wanted = awaited.filter(\.isWanted), !wanted.isEmpty {
                 // An earlier update's failure, and other slots, are not this command's.
@@ -106,7 +107,9 @@ struct ServiceWait {
                     printer.end()
                     if let warning = progress.warning { Console.warning("\(name): \(warning)") }
                     if let warning = progress.state.portWarning { Console.warning(warning) }
-                    for text in mistakes.findings(of: progress.state.running, among: poll.tasks) {
+                    for text in mistakes.findings(
+                        of: progress.state.running, among: poll.tasks, services: [poll.service])
+                    {
                         Console.warning(text)
                     }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }

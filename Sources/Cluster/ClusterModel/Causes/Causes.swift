@@ -42,6 +42,8 @@ public enum TaskCause: String, CauseKind {
     case nonZeroExit = "non-zero-exit"
     /// Its program exited with 0 because a user stopped its container.
     case stopped
+    /// It has writable data, and its node killed it at the end of its grace period.
+    case graceExpired = "grace-expired"
 
     /// A restarted swarmd found neither the container nor its exit status, as after a power cut.
     case containerLost = "container-lost"

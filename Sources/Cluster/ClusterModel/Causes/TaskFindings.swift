@@ -12,14 +12,16 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     public static let redirectLoop = TaskFindings(rawValue: 4)
     public static let memoryKill = TaskFindings(rawValue: 8)
     public static let refusedFork = TaskFindings(rawValue: 16)
+    /// The port of a route without TLS has answered a TLS handshake. The route may have been corrected since.
+    public static let speaksTLS = TaskFindings(rawValue: 32)
 
-    public static let refusals: TaskFindings = [.refusedHost, .redirectLoop]
+    public static let refusals: TaskFindings = [.refusedHost, .redirectLoop, .speaksTLS]
     public static let limits: TaskFindings = [.memoryKill, .refusedFork]
 
     /// The faults, with their names in the API.
     private static let faults: [(finding: TaskFindings, name: String)] = [
         (.refusedHost, "refused-host"), (.redirectLoop, "redirect-loop"), (.memoryKill, "memory-kill"),
-        (.refusedFork, "refused-fork"), (.lostVisitors, "lost-visitors"),
+        (.refusedFork, "refused-fork"), (.lostVisitors, "lost-visitors"), (.speaksTLS, "speaks-tls"),
     ]
 
     public init(names: [String]) { self.init(Self.faults.filter { names.contains($0.name) }.map { $0.finding }) }
@@ -37,6 +39,10 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
             texts.append(
                 "it redirects visitors to the address that they asked for. Let the application trust the header "
                     + "X-Forwarded-Proto, as with Django's SECURE_PROXY_SSL_HEADER")
+        }
+        if contains(.speaksTLS) {
+            texts.append(
+                "it speaks HTTPS at the port to which its route sends plain HTTP. Set `protocol: https` in x-http")
         }
         if contains(.memoryKill) {
             let remedy: String =
@@ -70,4 +76,9 @@ extension ContainerStatus {
 
 extension TaskStatus {
     public var findings: TaskFindings { container?.findings ?? [] }
+}
+
+extension [HTTPRoute] {
+    /// Whether ``TaskFindings/speaksTLS`` still applies. Correcting a route replaces no task, so the finding stays.
+    public var lacksTLS: Bool { !isEmpty && !contains(where: \.usesTLS) }
 }

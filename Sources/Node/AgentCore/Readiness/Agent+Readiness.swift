@@ -9,6 +9,7 @@ extension Agent {
     public mutating func onPorts(
         _ id: TaskID, _ open: Set<UInt16>?, local: [UInt16: String] = [:], now: Instant, wallClock: Timestamp
     ) -> [Directive] {
+        if open?.isEmpty == false || !local.isEmpty { health[id]?.onListening() }
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
         ports[id]?.onScan(open, local: local, now: now)
         if ports[id]?.hasRequest == true, case let listen = dependenciesListen(record.task) {
@@ -53,7 +54,9 @@ extension Agent {
         ports[id]?.firstAnswer?.onAnswer(answer, of: record.task, now: now)
         readiness[id]?.onAnswer(answer.fault, httpStatus: answer.httpStatus, now: now)
         if answer.fault == nil { records[id]?.probeHost = answer.host }
-        var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
+        var status = record.status
+        if answer.speaksTLS { status.container?.findings.insert(.speaksTLS) }
+        var directives = rejudge(status, of: id, now: now, wallClock: wallClock)
         if let probe = ports[id]?.dueVisit(now: now) { directives.append(.ask(id, probe)) }
         return directives
     }

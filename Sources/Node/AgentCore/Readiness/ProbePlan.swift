@@ -20,11 +20,23 @@ public struct ProbeAnswer: Sendable {
     public var refusal: TaskFindings?
     /// Nil unless the plan's predecessor has answered with a status below 500.
     public var predecessorAdmits: Bool?
+    /// Whether the port has answered a ``TLSProbe``.
+    public private(set) var speaksTLS = false
 
     public init(fault: String?, httpStatus: UInt16? = nil) { (self.fault, self.httpStatus) = (fault, httpStatus) }
 
     /// Whether another host name may pass. Rails refuses one with 403, and nginx with 404 or by closing the connection.
     public var mayDependOnHost: Bool { fault != nil && (httpStatus ?? 0) < 500 }
+
+    /// Whether a server that expects TLS may have given this answer to plain HTTP: 400, an alert, or none.
+    public var mayComeFromTLS: Bool { httpStatus ?? 400 == 400 }
+
+    /// Replaces the reason of a fault or a refusal with the measured one.
+    public mutating func blameTLS() {
+        speaksTLS = true
+        if fault != nil { fault = TaskFindings.speaksTLS.texts().joined() }
+        if refusal != nil { refusal = .speaksTLS }
+    }
 }
 
 extension Agent {

@@ -2,7 +2,9 @@ import AgentCore
 import ClusterModel
 import ContainerRuntime
 import LaunchProtocol
+import LinuxSystem
 import Primitives
+import Synchronization
 
 /// Readiness probes, and the measurements that explain why a task does not work.
 extension ContainerTasks {
@@ -11,6 +13,18 @@ extension ContainerTasks {
 
     /// Runs a probe. Only command probes run a program in the container.
     func answer(of task: TaskID, to readiness: Readiness, _ plan: ProbePlan) async -> ProbeAnswer {
+        let deadline = Clock.now + readiness.timeout
+        var answer = await ask(task, readiness, plan)
+        // A program that was silent is still loading.
+        if case (.http(let http), .firstAnswer) = (readiness.probe, plan), answer.mayComeFromTLS,
+            Clock.now + Self.diagnosisTimeout < deadline, await speaksTLS(task, at: http.port)
+        {
+            answer.blameTLS()
+        }
+        return answer
+    }
+
+    private func ask(_ task: TaskID, _ readiness: Readiness, _ plan: ProbePlan) async -> ProbeAnswer {
         guard let container = container(of: task) else { return ProbeAnswer(fault: "there is no container of it here") }
         let limit = readiness.timeout
         do {
@@ -48,12 +62,25 @@ extension ContainerTasks {
         } catch { return ProbeAnswer(fault: (error as? Failure)?.message ?? "\(error)") }
     }
 
+    /// Whether a route's port answers a TLS handshake. Each task gets at most one.
+    private func speaksTLS(_ task: TaskID, at port: UInt16) async -> Bool {
+        guard routedPorts(of: task).contains(port), let container = container(of: task) else { return false }
+        if let known = handshakes.withLock({ $0[task] }) { return known }
+        let bytes = try? await container.ask(
+            port: port, at: clientAddresses(of: task), TLSProbe.hello, within: Self.diagnosisTimeout,
+            avoidsLoopback: true
+        ) { $0.count > 1 }
+        let isTLS = TLSProbe.isAnswer(bytes ?? [])
+        handshakes.withLock { $0[task] = isTLS }
+        return isTLS
+    }
+
     private func visit(
         _ task: TaskID, in container: Container, _ http: Readiness.HTTP, within limit: Duration
     ) async throws -> ProbeAnswer {
         let bytes = try await container.ask(
             port: http.port, at: clientAddresses(of: task), http.request, within: limit, avoidsLoopback: true
-        ) { Readiness.HTTP.isEnough($0) }
+        ) { $0.contains(UInt8(ascii: "\n")) && Readiness.HTTP.isEnough($0) }
         var answer = ProbeAnswer(bytes, to: http)
         answer.refusal = http.refusal(in: bytes)
         return answer

@@ -31,6 +31,8 @@ public final class ContainerTasks: Sendable {
     let containers = Mutex<[TaskID: Container]>([:])
     /// The commands whose start waits for their client.
     let awaitingClient = Mutex<Set<TaskID>>([])
+    /// Whether a task has answered the ``TLSProbe``, if it got one.
+    let handshakes = Mutex<[TaskID: Bool]>([:])
     /// Written by ``StandbyImages``.
     let standbyImages = Mutex<[ContentDigest: ImageUser]>([:])
     /// A client and the agent may remove a container at the same time.
@@ -302,6 +304,7 @@ public final class ContainerTasks: Sendable {
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
         var exit = ContainerExit(try await host.awaitEnd(of: container, id, named: record.task.name))
         exit.wasToldToStop = container.wasToldToStop
+        exit.outlastedGrace = container.outlastedGrace && exit.code == 128 + Signal.kill
         return exit
     }
 
@@ -371,6 +374,7 @@ public final class ContainerTasks: Sendable {
         let id = ContainerTasks.containerID(of: task)
         containers.withLock { _ = $0.removeValue(forKey: task) }
         healthLogs.withLock { $0[task] = nil }
+        handshakes.withLock { $0[task] = nil }
         provisional.withLock { $0[task] = nil }
         unconnected.withLock { $0[task] = nil }
         unjoined.withLock { $0[task] = nil }
@@ -682,7 +686,7 @@ extension ContainerTasks {
         }
     }
 
-    private func routedPorts(of task: TaskID) -> Set<UInt16> {
+    func routedPorts(of task: TaskID) -> Set<UInt16> {
         records[task].map { Set($0.task.httpPorts(in: $0.status.container).values) } ?? []
     }
 

@@ -7,9 +7,13 @@ import Primitives
 /// - None stops or removes a task during its conversion or first set-up, unless its replica has failed.
 /// - None takes the new image from a database that listens.
 /// - None ends with a version that cannot read the data, in place of one that served.
+///
+/// No agent stops an updated store for its health during a conversion either.
 struct ConversionChecker {
     static let startPeriod = Duration.seconds(40)
     static let databaseImage = "postgres"
+    /// The seeds in which the health checks of stores have no start period.
+    static let lateCheckSeeds: Range<UInt64> = 9_000_000..<10_000_000
 
     /// By the names of services: the oldest release that reads the data, and the newest one that has prepared it.
     private var data: [String: (oldest: UInt64, newest: UInt64)] = [:]
@@ -93,12 +97,12 @@ extension TaskSpec {
 
 extension ServiceSpec {
     /// The data is on a network share, so that it outlasts every fault of the nodes.
-    mutating func becomeStore() {
+    mutating func becomeStore(statesStartPeriod: Bool) {
         let share = VolumeDefinition(options: ["type": "nfs", "device": ":/data", "o": "addr=192.0.2.1"])
         task.container.mounts = [
             Mount(source: .volume(name: name, copiesImageContent: false, definition: share), target: "/data")
         ]
-        task.container.healthcheck?.startPeriod = ConversionChecker.startPeriod
+        if statesStartPeriod { task.container.healthcheck?.startPeriod = ConversionChecker.startPeriod }
         labels[Readiness.Label.startPeriod.rawValue] = "\(ConversionChecker.startPeriod.components.seconds)s"
         ports = [PortConfig(targetPort: 80)]
     }

@@ -26,6 +26,7 @@ struct StackWish {
     var prunesLast = false
     var rollsBack = false
     var isOfCommit = false
+    var statesStartPeriod = true
     var timeout = Duration.seconds(120)
 
     var isBroken: Bool { parts.contains { $0.image == "missing" || $0.image == "bad" || $0.hook == "bad" } }
@@ -62,7 +63,7 @@ struct StackWish {
             spec.update = UpdateConfig(monitor: .seconds(1))
             spec.rollback = spec.update
         }
-        if spec.task.storeRelease != nil { spec.becomeStore() }
+        if spec.task.storeRelease != nil { spec.becomeStore(statesStartPeriod: statesStartPeriod) }
         return spec
     }
 }

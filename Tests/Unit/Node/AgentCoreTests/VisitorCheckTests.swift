@@ -46,6 +46,16 @@ import Testing
         return check
     }
 
+    @Test func aMeasuredHandshakeReplacesTheReasonOfARefusal() {
+        let statuses: [UInt16?] = [nil, 400, 200, 421, 502]
+        #expect(statuses.filter { ProbeAnswer(fault: nil, httpStatus: $0).mayComeFromTLS } == [nil, 400])
+        var answer = ProbeAnswer(fault: nil, httpStatus: 400)
+        answer.refusal = .refusedHost
+        answer.blameTLS()
+        #expect(answer.refusal == .speaksTLS && answer.fault == nil)
+        #expect(TLSProbe.isAnswer([22, 3, 3]) && TLSProbe.isAnswer([21, 3]) && !TLSProbe.isAnswer(Array("HTTP".utf8)))
+    }
+
     static let updates: [(String, String, Outcome)] = [
         ("shop.test", "shop.test", .passes), ("shop.test", "new.test,shop.test", .passes),
         ("old.test,shop.test", "shop.test", .passes), ("localhost,shop.test", "shop.test", .passes),

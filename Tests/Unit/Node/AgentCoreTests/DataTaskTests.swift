@@ -1,0 +1,108 @@
+import AgentCore
+import ClusterModel
+import Primitives
+import Testing
+
+/// A task with a volume, whose health check has two retries.
+@Suite struct DataTaskTests {
+    private var agent = Agent() { didSet { agent.assertSound() } }
+    private var now = Instant(nanoseconds: 1_000_000_000)
+    private let clock = Timestamp(nanoseconds: 42)
+    private let container = ContainerStatus(containerID: "c", pid: 7)
+
+    private mutating func assign(_ task: ClusterTask) {
+        let message = AssignmentMessage(
+            kind: .incremental, sequence: 1, updates: [.task(task)], managers: [], heartbeatPeriod: .seconds(5))
+        _ = agent.onAssignments(message, now: now, wallClock: clock)
+    }
+
+    private mutating func run(version: UInt64 = 2, _ change: (inout ClusterTask) -> Void = { _ in }) -> ClusterTask {
+        var spec = ContainerSpec(image: "app:2")
+        spec.healthcheck = Healthcheck(test: ["CMD", "check"], interval: .seconds(10), retries: 2)
+        spec.mounts = [Mount(source: .volume(name: "data", copiesImageContent: true), target: "/data")]
+        var task = ClusterTask(
+            id: TaskID(value: UInt128(version)), serviceID: ServiceID(value: 1), slot: 1, name: "app.1",
+            serviceName: "app", serviceVersion: version, spec: TaskSpec(container: spec),
+            status: TaskStatus(state: .assigned))
+        change(&task)
+        assign(task)
+        _ = agent.onPrepared(task.id, .success(container), now: now, wallClock: clock)
+        _ = agent.onStarted(task.id, .success(container), now: now, wallClock: clock)
+        return task
+    }
+
+    /// Fails a check every ten seconds, and returns the seconds until the task is stopped.
+    private mutating func secondsOfFailures(_ task: ClusterTask) -> Int? {
+        for seconds in stride(from: 10, through: 900, by: 10) {
+            now = now + .seconds(10)
+            _ = agent.onHealthResult(task.id, exitCode: 1, now: now, wallClock: clock)
+            if agent[task.id]?.phase == .stopping { return seconds }
+        }
+        return nil
+    }
+
+    private mutating func end(_ task: ClusterTask, outlastsGrace: Bool) -> TaskStatus? {
+        var stopped = task
+        stopped.desiredState = .shutdown
+        assign(stopped)
+        var exit = ContainerExit(code: 137, finishedAt: clock)
+        exit.outlastedGrace = outlastsGrace
+        _ = agent.onExited(task.id, exit, now: now, wallClock: clock)
+        return agent[task.id]?.status
+    }
+
+    @Test mutating func aNewVersionHasTenMinutes() {
+        let task = run { $0.predecessorPorts = VersionPorts(taskVersion: 1, ports: [80], hasEntryPort: true) }
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == 610)
+    }
+
+    @Test(arguments: ["first", "read-only", "no mount", "stated", "proven", "job"])
+    mutating func otherTasksHaveTheirRetries(kind: String) {
+        let task = run(version: kind == "first" ? 1 : 2) { task in
+            switch kind {
+            case "read-only": task.spec.container.mounts[0].readOnly = true
+            case "no mount": task.spec.container.mounts = []
+            case "stated": task.spec.container.healthcheck?.startPeriod = .seconds(10)
+            case "proven": task.predecessorPorts = VersionPorts(taskVersion: 2, ports: [80], hasEntryPort: true)
+            default: task.isOfJob = kind == "job"
+            }
+        }
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == (kind == "stated" ? 30 : 20))
+    }
+
+    @Test(arguments: [true, false]) mutating func anyPortEndsTheExcuse(isLocal: Bool) {
+        let task = run()
+        #expect(agent.needsScan(beforeHealthOf: task.id))
+        _ = agent.onPorts(task.id, isLocal ? [] : [80], local: isLocal ? [80: "::1"] : [:], now: now, wallClock: clock)
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == 20)
+    }
+
+    @Test mutating func aTaskThatWasHealthyHasItsRetries() {
+        let task = run()
+        _ = agent.onHealthResult(task.id, exitCode: 0, now: now, wallClock: clock)
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == 20)
+    }
+
+    @Test(arguments: [true, false]) mutating func aSpecThatHasBeenUpIsNoChange(wasUp: Bool) {
+        let former = run()
+        if wasUp { _ = agent.onHealthResult(former.id, exitCode: 0, now: now, wallClock: clock) }
+        _ = end(former, outlastsGrace: false)
+        let task = run(version: 3) { $0.spec.forceUpdate = 1 }
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == (wasUp ? 20 : 610))
+    }
+
+    @Test(arguments: [true, false], [true, false])
+    mutating func onlyAKillWithDataIsNamed(hasData: Bool, outlastsGrace: Bool) throws {
+        let task = run { if !hasData { $0.spec.container.mounts = [] } }
+        let ended = end(task, outlastsGrace: outlastsGrace)
+        let status = try #require(ended)
+        let isNamed = hasData && outlastsGrace
+        #expect(status.state == .shutdown && status.cause == (isNamed ? .graceExpired : nil))
+        #expect(status.error.hasPrefix("killed after stop_grace_period (10s)") == isNamed)
+    }
+}
