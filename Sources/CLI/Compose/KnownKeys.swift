@@ -104,7 +104,7 @@ enum KnownKeys {
 
     private static let update = ["delay", "failure_action", "max_failure_ratio", "monitor", "order", "parallelism"]
     private static let file = ["gid", "mode", "source", "target", "uid"]
-    private static let hook = ["command", "environment", "privileged", "user", "working_dir"]
+    static let hook = ["command", "environment", "privileged", "user", "working_dir"]
 
     /// Keys by their parent's path below the service; `*` is a user-defined name.
     private static let nested: [String: [String]] = [
@@ -141,6 +141,7 @@ enum KnownKeys {
         ],
         "ports[]": ["app_protocol", "host_ip", "mode", "name", "protocol", "published", "target", "x-allow"],
         "post_start[]": hook,
+        "pre_start[]": hook + ["image", "per_replica"],
         "pre_stop[]": hook,
         "secrets[]": file,
         "ulimits.*": ["hard", "soft"],

@@ -146,6 +146,7 @@ public struct ServicePlan: Hashable, Sendable {
     public var edition: Edition?
     /// See ``ServiceProcedure/appliesUserNamespace``.
     public var appliesUserNamespace = true
+    public var appliesStartSteps = true
     /// Whether its `x-egress` comes from the edition.
     public var hasDefaultEgress = false
     /// The values of the stored variables that it uses.

@@ -52,7 +52,7 @@ extension TaskSpec {
         spec.container.secrets = container.secrets.map { $0.renamed(naming($0.name, .secret)) }
         spec.container.configs = container.configs.map { $0.renamed(naming($0.name, .config)) }
         (spec.container.environment, spec.container.command, spec.container.arguments) = ([], [], [])
-        (spec.container.startHooks, spec.container.stopHooks) = ([], [])
+        (spec.container.startSteps, spec.container.startHooks, spec.container.stopHooks) = ([], [], [])
         if spec.container.healthcheck?.test != ["NONE"] { spec.container.healthcheck?.test = [] }
         spec.container.registryAuth = nil
         switch container.readiness?.probe {

@@ -98,9 +98,9 @@ extension Cluster {
 }
 
 extension ContainerSpec {
-    /// The names of the container's image and of the images that it mounts.
+    /// The names of the container's image, and of those that its steps run or that it mounts.
     public var imageNames: [String] {
-        [image]
+        [image] + startSteps.map(\.image).filter { !$0.isEmpty }
             + mounts.compactMap { mount in
                 if case .image(let name) = mount.source { name } else { nil }
             }

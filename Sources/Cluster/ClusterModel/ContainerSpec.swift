@@ -38,6 +38,9 @@ public struct ContainerSpec: Hashable, Sendable {
     public var oomScoreAdjustment: Int
     /// Credentials for pulling the image. They do not affect what runs, and are never shown.
     public var registryAuth: RegistryAuth?
+    /// Compose's `pre_start`. Each runs to its end in a container of its own, with this one's mounts and network, before
+    /// the main process starts. A failing step ends the task.
+    public var startSteps: [ContainerHook] = []
     /// Run in order after the main process has started. A failing hook ends the task.
     public var startHooks: [ContainerHook] = []
     /// Run in order before the main process gets the stop signal.
@@ -139,6 +142,8 @@ extension ContainerSpec: StructMessage {
         try coder.list(42, "stop_hooks", &stopHooks)
         var probed = readiness
         try coder.field(43, "readiness", &probed)
+        try coder.list(44, "start_steps", &startSteps)
+        coder.uses(.startStep, if: !startSteps.isEmpty)
         if coder.isReading { (host, readiness) = (ownHost ?? HostSettings(), probed) }
         coder.uses(.hostSettings, if: ownHost != nil)
         coder.uses(.containerHook, if: !startHooks.isEmpty || !stopHooks.isEmpty)

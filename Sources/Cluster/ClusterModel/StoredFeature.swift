@@ -119,6 +119,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case doorPort
     case backendTLS
     case imageProbation
+    /// ``ContainerSpec/startSteps`` and ``ServiceProcedure/appliesStartSteps``.
+    case startStep
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -135,6 +137,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
+        case .startStep: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
@@ -185,6 +188,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .hostSettings: "a service with devices, privileges, namespaces or further limits of its nodes"
         case .partialMount: "a service that mounts an image or a part of a volume"
         case .bindRecursion: "a bind with an option for the mounts below its folder"
+        case .startStep: "a service with pre_start"
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"
         case .routeOption: "a route with compress, sticky or redirects"

@@ -42,7 +42,7 @@ extension ContainerSpec {
     public func userNamespaceObstacle(isInHostNetwork: Bool) -> String? {
         let host = host
         if host.isPrivileged { return "it is privileged" }
-        if (startHooks + stopHooks).contains(where: \.isPrivileged) { return "it has a privileged hook" }
+        if (startSteps + startHooks + stopHooks).contains(where: \.isPrivileged) { return "it has a privileged hook" }
         if !host.devicePermissions.isEmpty { return "it creates devices, by device_cgroup_rules" }
         if isInHostNetwork { return "it is in the network host" }
         if host.sharesProcesses || host.sharesHostname || host.interProcess == .host {

@@ -356,7 +356,8 @@ public struct Agent: Sendable {
                 + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
             var status = TaskStatus(
-                state: cause == .networkEnded ? .shutdown : .failed, timestamp: wallClock, message: "starting",
+                state: [.networkEnded, .machineShutdown, .stopped].contains(cause) ? .shutdown : .failed,
+                timestamp: wallClock, message: "starting",
                 container: record.status.container)
             status.setError(failure.description.dropping(lastBytes: quote.utf8.count), quoting: quote)
             status.cause = cause

@@ -57,6 +57,12 @@ enum WorkerLimits {
     static let maxRequestPollInterval = Duration.milliseconds(250)
     /// Timeout of a post_start hook; its task cannot be stopped until the hook has exited.
     static let startHookTime = Duration.seconds(300)
+    /// Timeout of a pre_start step, and the interval at which its task is checked for being wanted meanwhile.
+    static let startStepTime = Duration.seconds(3600)
+    static let startStepPollInterval = Duration.milliseconds(250)
+    /// The end of a step's output that its task's log gets. It has to fit into a pipe.
+    static let startStepLines = 200
+    static let startStepBytes = 16 << 10
     /// How long to wait for a container's exit to be reported, after an exec may have died with it.
     static let containerEndWait = Duration.milliseconds(200)
     /// The minimum grace period left to a program after its pre_stop hooks.

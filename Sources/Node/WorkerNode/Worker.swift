@@ -604,7 +604,7 @@ public actor Worker {
                 try await self.awaitRoutes(toDependenciesOf: id)
                 try await self.awaitRecord(of: id)
                 try self.leases.cover(id)
-                result = .success(try await runtime.start(id))
+                result = .success(try await runtime.start(id) { await self.isEnding })
             } catch { result = .failure(await runtime.diagnose(error, of: id)) }
             await self.started(id, result)
         }

@@ -55,6 +55,7 @@ extension RandomObjects {
         spec.oomScoreAdjustment = number()
         spec.registryAuth = maybe { RegistryAuth(username: $0.text(), password: $0.text()) }
         if flag() { spec.host = hostSettings() }
+        spec.startSteps = list { $0.containerHook() }
         spec.startHooks = list { $0.containerHook() }
         spec.stopHooks = list { $0.containerHook() }
         spec.readiness = maybe { $0.readiness() }
@@ -80,8 +81,10 @@ extension RandomObjects {
     }
 
     public mutating func containerHook() -> ContainerHook {
-        ContainerHook(
+        var hook = ContainerHook(
             command: texts(), environment: texts(), user: text(), workingDirectory: text(), isPrivileged: flag())
+        hook.image = text()
+        return hook
     }
 
     public mutating func mount() -> Mount {

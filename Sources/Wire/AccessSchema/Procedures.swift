@@ -27,6 +27,7 @@ public struct ProcedureView: Codable, Hashable, Sendable {
     public var DependsOn: [DependencyView]?
     public var Edition: String?
     public var AppliesUserns: Bool?
+    public var AppliesPreStart: Bool?
     /// The names of the variables that the stack's files take.
     public var Variables: [String]?
 
@@ -34,6 +35,7 @@ public struct ProcedureView: Codable, Hashable, Sendable {
         Service = procedure.service
         Edition = procedure.edition.isEmpty ? nil : procedure.edition
         AppliesUserns = procedure.appliesUserNamespace ? true : nil
+        AppliesPreStart = procedure.appliesStartSteps ? true : nil
         Variables = procedure.variableNames?.split(separator: " ").map { String($0) }
         PreDeploy = procedure.hook.map {
             PreDeployView(
@@ -54,6 +56,7 @@ public struct ProcedureView: Codable, Hashable, Sendable {
             procedure.edition = String(number)
         }
         procedure.appliesUserNamespace = AppliesUserns == true
+        procedure.appliesStartSteps = AppliesPreStart == true
         procedure.variableNames = Variables?.map { $0 + " " }.joined()
         if let view = PreDeploy {
             var hook = ServiceProcedure.Hook()

@@ -205,10 +205,8 @@ private struct PlanDraft {
     /// The deployment goes on without hooks and conditions that its revision could not keep. Its client says so when it
     /// stores that revision.
     private mutating func dropRefusedProcedures() {
-        if StoredFeature.refusal(of: [.fileReading], in: tables) != nil {
-            for (index, step) in plan.services.enumerated() {
-                plan.services[index].procedure = step.procedure?.withoutFileReading
-            }
+        for (index, step) in plan.services.enumerated() {
+            plan.services[index].procedure = step.procedure?.storable(in: tables)
         }
         let procedures = plan.services.compactMap(\.procedure)
         guard procedures.contains(where: { !$0.isEmpty }) else { return }

@@ -105,8 +105,7 @@ extension EngineAPI {
         in tables: ClusterTables
     ) throws(Failure) {
         try checkHooks(of: procedures, replacing: history.entries.last, ofStack: name, in: tables)
-        let isRead = StoredFeature.refusal(of: [.fileReading], in: tables) == nil
-        history.keep(isRead ? procedures : procedures.map(\.withoutFileReading))
+        history.keep(procedures.map { $0.storable(in: tables) })
         let stated = (history.entries.last?.procedures ?? []).map(\.withoutFileReading).filter { !$0.isEmpty }
         let bytes = stated.reduce(0) { $0 + $1.estimatedBytes }
         guard bytes <= DeploymentLimits.procedureBytes else {
@@ -296,5 +295,15 @@ extension ClusterTables {
         let revisions = self.revisions(of: .stack(stack))
         guard !revisions.isEmpty, services(ofStack: stack).allSatisfy({ $0.id == service.id }) else { return [] }
         return revisions.map { .delete(.revision($0.id), version: $0.meta.version) }
+    }
+}
+
+extension ServiceProcedure {
+    /// The procedure without the fields that some node cannot read.
+    func storable(in tables: ClusterTables) -> ServiceProcedure {
+        if StoredFeature.refusal(of: [.startStep], in: tables) == nil { return self }
+        var result = StoredFeature.refusal(of: [.fileReading], in: tables) == nil ? self : withoutFileReading
+        result.appliesStartSteps = false
+        return result
     }
 }

@@ -61,7 +61,7 @@ private enum StandaloneText {
             if mount["type"]?.element.text == "bind" { try checkAbsolute(mount["source"]) }
             if [".", "~"].contains(mount.element.text?.first) { try checkAbsolute(mount) }
         }
-        let hooks = Field.children(of: service["post_start"]) + Field.children(of: service["pre_stop"])
+        let hooks = ["pre_start", "post_start", "pre_stop"].flatMap { Field.children(of: service[$0]) }
         for hook in hooks + [service["x-pre-deploy"]].compactMap({ $0 }) {
             for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil && !stored.contains(pair.key)
             {

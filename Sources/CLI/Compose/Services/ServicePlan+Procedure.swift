@@ -22,6 +22,7 @@ extension ServicePlan {
             return dependency
         }.filter { !$0.isPlain }
         (procedure.edition, procedure.appliesUserNamespace) = (edition?.rawValue ?? "", appliesUserNamespace)
+        procedure.appliesStartSteps = appliesStartSteps
         return procedure
     }
 }

@@ -289,16 +289,43 @@ extension ServiceReader {
 
     // MARK: Hooks
 
-    private mutating func hooks(_ list: Field) throws(ComposeError) -> [ContainerHook] {
+    /// Reads `pre_start`. A node runs the steps before its task, so they run once, and on data that no task uses, only if
+    /// the service has one task at a time.
+    mutating func readStartSteps() throws(ComposeError) {
+        guard let field = service.written("pre_start"), !field.isNullOrEmpty else { return }
+        func ignore(because reason: String) {
+            let advice = "write x-pre-deploy, whose command runs to its end before the service is changed"
+            stack.diagnostics.unsupported(field, advice: ": \(reason); \(advice)")
+        }
+        let steps: [ContainerHook]
+        do { steps = try hooks(field, areSteps: true) } catch { return ignore(because: error.message) }
+        if steps.isEmpty { return }
+        switch spec.mode {
+        case .replicated(...1) where !spec.isAutoscaled, .replicatedJob(...1, _): break
+        default: return ignore(because: "it runs only for a service with one replica")
+        }
+        if !spec.task.writtenStores.isEmpty, [spec.update.order, spec.rollback.order].contains(.startFirst) {
+            return ignore(because: "with the order start-first, the former task would still use the data")
+        }
+        spec.task.container.startSteps = steps
+    }
+
+    private mutating func hooks(_ list: Field, areSteps: Bool = false) throws(ComposeError) -> [ContainerHook] {
         var hooks: [ContainerHook] = []
         for item in try list.items() {
-            guard let command = item["command"], case let words = try command.command(), !words.isEmpty else {
-                throw item.error("has no command")
+            var hook = ContainerHook(command: try item["command"]?.command() ?? [])
+            if areSteps, let image = item["image"], !image.isNullOrEmpty {
+                hook.image = try image.text()
+                guard Self.isImageName(hook.image) else { throw image.error("is not an image's name") }
             }
-            var hook = ContainerHook(command: words)
+            if hook.command.isEmpty, hook.image.isEmpty { throw item.error("has no command") }
             for field in try item.members() where !field.isNullOrEmpty {
                 switch field.key {
                 case "command": break
+                case "image" where areSteps, "per_replica" where areSteps: break
+                // A step must not run without a setting that it may need.
+                case let key where areSteps && !key.hasPrefix("x-") && !KnownKeys.hook.contains(key):
+                    throw field.error("is not a setting of a step")
                 case "user": hook.user = try field.text()
                 case "privileged": hook.isPrivileged = try field.bool()
                 case "working_dir": hook.workingDirectory = try field.text()

@@ -64,6 +64,7 @@ struct ServiceReader {
         try readReadiness()
         try readRoutes()
         try readTrafficRules()
+        try readStartSteps()
         let choosesEndpointMode = try readEndpointMode()
         spec.labels[StackLabels.namespace] = stack.stack
         spec.labels[StackLabels.image] = spec.task.container.image
@@ -117,7 +118,7 @@ struct ServiceReader {
     }
 
     /// Checks that no part is empty, like the tag in `web:`. The nodes check the other rules.
-    private static func isImageName(_ text: String) -> Bool {
+    static func isImageName(_ text: String) -> Bool {
         // Skips an IPv6 registry address, as in `[::1]:5000/web`.
         let rest = text.firstIndex(of: "]").map { text[$0...].dropFirst(2) } ?? text[...]
         return !text.contains(where: \.isWhitespace)
@@ -165,9 +166,8 @@ struct ServiceReader {
         // Read by `readPlacementKeys`, `mountSocket`, `containerName` and `readDomainName`.
         case "platform", "use_api_socket", "container_name", "domainname": break
         case "links": stack.links += try links(field)
-        case "pre_start" where !field.isNullOrEmpty:
-            stack.diagnostics.unsupported(
-                field, advice: ": write x-pre-deploy, whose command runs to its end before the service is changed")
+        // Read by `readStartSteps`.
+        case "pre_start": break
         case "volumes_from" where !field.isNullOrEmpty:
             stack.diagnostics.unsupported(
                 field, advice: ": declare the volumes under volumes, and mount them in each service that uses them")

@@ -38,7 +38,7 @@ enum ComposeSpelling {
         for path in [["environment"], ["build", "args"], ["x-pre-deploy", "environment"]] {
             try root.change((["services", "*"] + path)[...]) { ProjectReader.complete(&$0, from: variables) }
         }
-        for key in ["post_start", "pre_stop"] {
+        for key in ["pre_start", "post_start", "pre_stop"] {
             try root.change(["services", "*", key]) { hooks throws(ComposeError) in
                 guard case .list(var items) = hooks.content else { return }
                 for index in items.indices {

@@ -76,6 +76,7 @@ extension StackWriter {
             ("image", .value(container.image)), ("entrypoint", .texts(container.command)),
             ("command", .texts(container.arguments)), ("environment", .texts(container.environment)),
             ("healthcheck", check), ("stop_grace_period", .duration(container.stopGracePeriod, unless: grace)),
+            ("pre_start", .list(container.startSteps.compactMap(hook))),
             ("post_start", .list(container.startHooks.compactMap(hook))),
             ("pre_stop", .list(container.stopHooks.compactMap(hook))),
         ]
@@ -85,7 +86,7 @@ extension StackWriter {
         .map([
             ("command", .texts(hook.command)), ("environment", .texts(hook.environment)),
             ("user", .value(hook.user, unless: "")), ("working_dir", .value(hook.workingDirectory, unless: "")),
-            ("privileged", .value(hook.isPrivileged, unless: false)),
+            ("privileged", .value(hook.isPrivileged, unless: false)), ("image", .value(hook.image, unless: "")),
         ])
     }
 

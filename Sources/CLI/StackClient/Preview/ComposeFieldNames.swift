@@ -10,7 +10,8 @@ enum ComposeFieldNames {
         "Healthcheck.StartInterval": "healthcheck.start_interval",
         "Healthcheck.StartPeriod": "healthcheck.start_period", "Healthcheck.Test": "healthcheck.test",
         "Healthcheck.Timeout": "healthcheck.timeout", "Hosts": "extra_hosts", "Image": "image", "Labels": "labels",
-        "StopGracePeriod": "stop_grace_period", "Sysctls": "sysctls", "PostStart": "post_start", "PreStop": "pre_stop",
+        "StopGracePeriod": "stop_grace_period", "Sysctls": "sysctls", "PreStart": "pre_start",
+        "PostStart": "post_start", "PreStop": "pre_stop",
     ]
     private static let host = [
         "BlkioDeviceReadBps": "blkio_config.device_read_bps", "BlkioDeviceReadIOps": "blkio_config.device_read_iops",

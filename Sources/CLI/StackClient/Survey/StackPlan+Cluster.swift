@@ -51,6 +51,29 @@ extension StackPlan {
         for index in lacking { services[index].appliesUserNamespace = known.contains(services[index].spec.name) }
     }
 
+    /// Finds the services whose `pre_start` may be as old as their tasks, and leaves it out while a node cannot run it.
+    mutating func deferStartSteps(_ objects: StackObjects, _ engine: EngineClient) async throws {
+        let lacking = services.indices.filter { index in
+            let present = objects.service(named: services[index].spec.name)?.Spec.TaskTemplate?.ContainerSpec
+            return !services[index].spec.task.container.startSteps.isEmpty && present?.PreStart == nil
+        }
+        if lacking.isEmpty { return }
+        let since = StoredFeature.startStep.since
+        if try await engine.hasNode(before: since) {
+            for index in lacking {
+                (services[index].spec.task.container.startSteps, services[index].appliesStartSteps) = ([], false)
+                engine.output.warning(
+                    "pre_start of service \(services[index].spec.name) is ignored until all nodes run \(since): "
+                        + "upgrade them, or write x-pre-deploy")
+            }
+            return
+        }
+        let deployed = lacking.filter { objects.service(named: services[$0].spec.name) != nil }
+        if deployed.isEmpty { return }
+        let known = try await engine.procedures(ofStack: name).filter(\.appliesStartSteps).map(\.service)
+        for index in deployed { services[index].appliesStartSteps = known.contains(services[index].spec.name) }
+    }
+
     /// See ``StackObjects/idleProfiles``.
     func idleProfiles(_ engine: EngineClient) async throws -> Set<String> {
         let profiles = Set(services.map(\.spec.task.container.host.appArmorProfile)).subtracting([""])

@@ -39,6 +39,7 @@ struct StackSurvey {
         async let mounts = isNew ? [] : engine.slotVolumes()
         async let keepers = isNew ? [] : engine.servicesWithVolumes()
         try await plan.deferUserNamespaces(objects, engine)
+        try await plan.deferStartSteps(objects, engine)
         try await ContainerAliases(policy: policy, engine: engine).admit(in: &plan, objects)
         let verdict = try await PolicyVerdict(on: plan, removing: objects.removals(for: plan, policy), engine)
         slotVolumes = try await mounts

@@ -20,7 +20,8 @@ extension Confinement {
         findings.check(spec.task)
         findings.check(container)
         findings.check(container.readiness)
-        findings.check(all: container.startHooks + container.stopHooks)
+        let hooks = container.startSteps + container.startHooks + container.stopHooks
+        findings.check(all: hooks)
         findings.check(all: container.secrets)
         findings.check(all: container.configs)
         if container.hasHostSettings { checkHost(container.host, &findings) }
@@ -37,9 +38,7 @@ extension Confinement {
                 .sysctls, if: !Self.namespacedParameters.contains(where: name.hasPrefix),
                 "the kernel parameter \(name) is the whole machine's")
         }
-        findings.need(
-            .privileged, if: (container.startHooks + container.stopHooks).contains(where: \.isPrivileged),
-            "it has a privileged hook")
+        findings.need(.privileged, if: hooks.contains(where: \.isPrivileged), "it has a privileged hook")
         for resource in spec.task.reservations.generic {
             findings.need(.device, resource.kind, "it reserves the resource \(resource.kind), which may be a device")
         }

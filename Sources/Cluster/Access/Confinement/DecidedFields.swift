@@ -58,7 +58,7 @@ extension ContainerSpec: DecidedFields {
         (to.capabilitiesAdded, to.sysctls, to.ulimits) = (from.capabilitiesAdded, from.sysctls, from.ulimits)
         (to.mounts, to.secrets, to.configs) = (from.mounts, from.secrets, from.configs)
         (to.oomScoreAdjustment, to.host) = (from.oomScoreAdjustment, from.host)
-        (to.startHooks, to.stopHooks) = (from.startHooks, from.stopHooks)
+        (to.startSteps, to.startHooks, to.stopHooks) = (from.startSteps, from.startHooks, from.stopHooks)
     }
 }
 
@@ -86,7 +86,7 @@ extension ContainerHook: DecidedFields {
         (to.command, to.environment) = (from.command, from.environment)
         (to.user, to.workingDirectory) = (from.user, from.workingDirectory)
         // Checked.
-        to.isPrivileged = from.isPrivileged
+        (to.isPrivileged, to.image) = (from.isPrivileged, from.image)
     }
 }
 

@@ -42,6 +42,8 @@ public struct ServiceProcedure: Hashable, Sendable {
     /// Whether a `userns_mode: auto` that the service lacks is an edit, and applies at once. Otherwise the files may have
     /// had it since a version that ignored it, so it waits for the tasks' next change.
     public var appliesUserNamespace = false
+    /// Likewise for `pre_start`.
+    public var appliesStartSteps = false
     /// The names of the variables that the stack's files take, each followed by a space; nil if they are unknown.
     public var variableNames: String?
 
@@ -53,6 +55,7 @@ public struct ServiceProcedure: Hashable, Sendable {
     public var withoutFileReading: ServiceProcedure {
         var result = self
         (result.edition, result.appliesUserNamespace, result.variableNames) = ("", false, nil)
+        result.appliesStartSteps = false
         return result
     }
 }
@@ -67,6 +70,8 @@ extension ServiceProcedure: StructMessage {
         try coder.field(4, "edition", &edition)
         try coder.field(5, "applies_user_namespace", &appliesUserNamespace)
         try coder.field(6, "variable_names", &variableNames)
+        try coder.field(7, "applies_start_steps", &appliesStartSteps)
+        coder.uses(.startStep, if: appliesStartSteps)
         coder.uses(.fileReading, if: !edition.isEmpty || appliesUserNamespace || variableNames != nil)
         coder.uses(.deployment, if: true)
     }

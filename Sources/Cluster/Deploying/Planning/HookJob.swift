@@ -52,7 +52,7 @@ extension ServiceProcedure.Hook {
         container.hostname = ""
         container.healthcheck = Healthcheck(test: ["NONE"])
         container.readiness = nil
-        (container.startHooks, container.stopHooks) = ([], [])
+        (container.startSteps, container.startHooks, container.stopHooks) = ([], [], [])
         (container.terminal, container.openStdin) = (false, false)
         return container
     }

@@ -19,6 +19,10 @@ public struct SpecComparison {
         var desired = wanted.spec(continuing: former)
         if restarts { desired.task.forceUpdate += 1 }
         var kept = withoutMinorChanges(desired, of: wanted, from: former)
+        let hasLateSteps =
+            !wanted.procedure.appliesStartSteps && former.task.container.startSteps.isEmpty
+            && !kept.task.container.startSteps.isEmpty
+        if hasLateSteps { kept.task.container.startSteps = [] }
         // Labels that older versions did not store for the same file wait until the containers are replaced anyway.
         var labels = [ServiceSpec.encryptedLabel, OwnHostLines.domainLabel, EgressRule.optionalLabel]
         if kept.task.container.userNamespace == .auto, !wanted.procedure.appliesUserNamespace {
@@ -33,6 +37,7 @@ public struct SpecComparison {
                 desired.task.container.labels[label] = nil
             }
         }
+        if hasLateSteps, keepsTasks(of: present, with: kept) { desired.task.container.startSteps = [] }
         return present.isPaused || !present.isWhole || !holds(former, kept) ? (desired, true) : (kept, false)
     }
 

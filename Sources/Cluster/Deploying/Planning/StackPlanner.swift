@@ -104,6 +104,9 @@ public struct StackPlanner {
                 "Its tasks have no user namespace yet. userns_mode: auto applies with their next change, or now with: "
                     + "swarmctl service update --userns auto \(step.name)")
         }
+        if !service.spec.task.container.startSteps.isEmpty, result?.task.container.startSteps.isEmpty == true {
+            step.notes.append("Its pre_start has not run yet. It runs with the next change of its containers")
+        }
         guard let spec = step.spec else { return step }
         // The hook has run for the version that only starts again.
         if step.action.isChange, rerun?.action != .restart, let hook = service.procedure.hook {

@@ -36,7 +36,7 @@ extension ContainerTasks {
     }
 
     /// Shares the owner's host name, /etc/hosts and /etc/resolv.conf, as Docker does. A VPN rewrites the last.
-    private func takeNames(
+    func takeNames(
         of owner: Container, _ ownerTask: ClusterTask, into configuration: inout ContainerConfiguration,
         for task: ClusterTask
     ) throws {

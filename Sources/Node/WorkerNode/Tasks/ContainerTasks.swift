@@ -48,6 +48,11 @@ public final class ContainerTasks: Sendable {
     /// The configurations of prepared sidecars, which join their owners at their start.
     private let unjoined = Mutex<[TaskID: ContainerConfiguration]>([:])
 
+    /// The configurations of the pre_start steps of prepared tasks.
+    let pendingSteps = Mutex<[TaskID: [StartStep]]>([:])
+    /// The tasks of a service with steps start one at a time.
+    let stepTurns = Turns()
+
     /// A lifecycle event of a task's container.
     public enum Notice: Hashable, Sendable {
         case created, removed
@@ -187,7 +192,8 @@ public final class ContainerTasks: Sendable {
         let image = try await image(task.spec.container.image, for: task, steps)
         let mounted = try await mountedImages(of: own, steps)
         let exposedPort = try TaskFailure.checkingSpec { try task.spec.exposedPort(among: image.config.exposedPorts) }
-        try records.save(image: image.id, mounted: mounted.values.sorted(), of: task.id)
+        let stepImages = try await stepImages(of: task, own: image, steps)
+        try records.save(image: image.id, mounted: mounted.values.sorted() + stepImages.map(\.id), of: task.id)
         try Task.checkCancellation()
         // A choice renames volumes, which must wait for the predecessor's end, and an update stops that only after this
         // task is ready. So the container is created without volumes now, and again at its start.
@@ -223,6 +229,7 @@ public final class ContainerTasks: Sendable {
                 try await host.connect(made)
                 await noteLoneAddress(of: task, configuration)
             }
+            try await planSteps(of: own, images: stepImages, like: configuration)
             try Task.checkCancellation()
         } catch {
             await host.end(made.container, of: task.id)
@@ -253,7 +260,8 @@ public final class ContainerTasks: Sendable {
         return (container, record)
     }
 
-    func start(_ id: TaskID) async throws -> ContainerStatus {
+    /// - Parameter isEnding: whether the machine is going down.
+    func start(_ id: TaskID, isEnding: @Sendable () async -> Bool = { false }) async throws -> ContainerStatus {
         if let (secrets, configs, sources) = provisional.withLock({ $0.removeValue(forKey: id) }),
             try await boundSources(of: asOnThisNode(find(id).record.task)) != sources
         {
@@ -278,7 +286,7 @@ public final class ContainerTasks: Sendable {
             }
             try await network.takePorts(for: id)
             if record.task.isOfCommand { try await awaitClient(of: record.task) }
-            try await container.start()
+            try await start(container, afterStepsOf: record.task, isEnding: isEnding)
             tell(record.task, .started(container.startedAt))
             forwardLog(of: record)
             try await runStartHooks(of: record.task, in: container)
@@ -378,6 +386,7 @@ public final class ContainerTasks: Sendable {
         provisional.withLock { $0[task] = nil }
         unconnected.withLock { $0[task] = nil }
         unjoined.withLock { $0[task] = nil }
+        pendingSteps.withLock { $0[task] = nil }
         await host.leaveNetworks(task)
         try await removals.take(id) { [self] in
             let shown = record(ofContainer: id)

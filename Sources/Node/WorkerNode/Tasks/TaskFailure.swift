@@ -26,8 +26,8 @@ struct TaskFailure: Error, CustomStringConvertible {
     }
 
     /// - Parameter fault: the hook's command and its output.
-    init(ofStartHook fault: String) {
-        self.init(Failure(.failedPrecondition, CauseText.postStart + fault))
+    init(ofStartHook fault: String, prefix: String = CauseText.postStart) {
+        self.init(Failure(.failedPrecondition, prefix + fault))
         quote = ": " + fault
     }
 

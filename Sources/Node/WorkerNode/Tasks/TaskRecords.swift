@@ -44,6 +44,7 @@ final class TaskRecords: Sendable {
             try File.remove("\(folder)/\(task)")
             try File.remove(imageFile(task))
             try File.remove(mountedFile(task))
+            try File.remove(stepsFile(task))
         } catch { throw Failure(.internal, "cannot remove \(folder)/\(task): \(error)") }
     }
 
@@ -72,6 +73,8 @@ final class TaskRecords: Sendable {
 
     private func imageFile(_ task: TaskID) -> String { "\(folder)/\(task).image" }
     private func mountedFile(_ task: TaskID) -> String { "\(folder)/\(task).mounted" }
+    /// The file that says for which version and volumes the pre_start steps have completed.
+    func stepsFile(_ task: TaskID) -> String { "\(folder)/\(task).steps" }
 
     /// Records the ids of the container's image and of its mounted images, because their names may later refer to
     /// others.
@@ -106,7 +109,8 @@ final class TaskRecords: Sendable {
                     encoded: try File.read("\(folder)/\(name)", maximumBytes: WorkerLimits.recordBytes))
             }
             // Files that belong to no record are left over from a crash.
-            let kept = Set(records.flatMap { ["\($0.task.id)", "\($0.task.id).image", "\($0.task.id).mounted"] })
+            let kept = Set(
+                records.flatMap { record in ["", ".image", ".mounted", ".steps"].map { "\(record.task.id)\($0)" } })
             for name in names where !kept.contains(name) { try File.remove("\(folder)/\(name)") }
         } catch { throw Failure(.internal, "cannot read \(folder): \(error)") }
         for record in records { note(record) }
@@ -123,8 +127,11 @@ extension TaskRecord {
         task.spec.container.registryAuth = nil
         task.logins = []
         task.spec.container.environment = []
-        for index in task.spec.container.startHooks.indices { task.spec.container.startHooks[index].environment = [] }
-        for index in task.spec.container.stopHooks.indices { task.spec.container.stopHooks[index].environment = [] }
+        for hooks in [\ContainerSpec.startSteps, \.startHooks, \.stopHooks] {
+            for index in task.spec.container[keyPath: hooks].indices {
+                task.spec.container[keyPath: hooks][index].environment = []
+            }
+        }
         var observed = task
         observed.status = status
         observed.spec.container.healthcheck = healthcheck

@@ -42,6 +42,9 @@ extension ClusterModel.ContainerSpec {
         for (index, mount) in (docker.Mounts ?? []).enumerated() {
             mounts.append(try Mount(mount, field: "\(field).Mounts[\(index)]"))
         }
+        for (index, hook) in (docker.PreStart ?? []).enumerated() {
+            startSteps.append(try ContainerHook(hook, field: "\(field).PreStart[\(index)]", isStep: true))
+        }
         for (index, hook) in (docker.PostStart ?? []).enumerated() {
             startHooks.append(try ContainerHook(hook, field: "\(field).PostStart[\(index)]"))
         }

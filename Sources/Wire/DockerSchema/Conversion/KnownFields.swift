@@ -140,6 +140,8 @@ extension KnownField {
                     "AppArmor": added(api: 44, release: 5, group("Mode", ["Profile": added(api: nil, release: 5)])),
                 ]),
             "HostConfig": added(api: nil, release: 3, hostConfig), "PostStart": hooks, "PreStop": hooks,
+            "PreStart": added(
+                api: nil, release: 9, list("Command Env User WorkingDir Privileged Image", keys: ["Command"])),
         ])
 
     private static let file = setting("Name UID GID Mode")

@@ -190,6 +190,7 @@ extension Docker.ContainerSpec {
         CapabilityDrop = spec.capabilitiesDropped.nonEmpty
         Ulimits = spec.ulimits.map { Docker.Ulimit(Name: $0.name, Soft: $0.soft, Hard: $0.hard) }.nonEmpty
         HostConfig = Docker.HostConfig(ofService: spec.host)
+        PreStart = spec.startSteps.map(Docker.Hook.init).nonEmpty
         PostStart = spec.startHooks.map(Docker.Hook.init).nonEmpty
         PreStop = spec.stopHooks.map(Docker.Hook.init).nonEmpty
         copySettings(of: spec)

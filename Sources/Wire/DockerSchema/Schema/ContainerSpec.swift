@@ -39,6 +39,8 @@ extension Docker {
         /// update that omits them keeps them.
         public var PostStart: [Hook]?
         public var PreStop: [Hook]?
+        /// Likewise: programs that run to their end in containers of their own, before this one starts.
+        public var PreStart: [Hook]?
         public init(Image: String? = nil) { self.Image = Image }
 
         /// A non-optional view of `DNSConfig`, which is nil when empty.
@@ -85,6 +87,8 @@ extension Docker {
         public var User: String?
         public var WorkingDir: String?
         public var Privileged: Bool?
+        /// Only for `PreStart`.
+        public var Image: String?
         public init(Command: [String]? = nil) { self.Command = Command }
     }
 

@@ -179,7 +179,7 @@ struct TwoTeams: Sendable {
         container.labels = labels
         (container.environment, container.command, container.arguments) = (["KEY=" + password], [password], [password])
         container.startHooks = [ContainerHook(command: [password], environment: ["KEY=" + password])]
-        container.stopHooks = container.startHooks
+        (container.startSteps, container.stopHooks) = (container.startHooks, container.startHooks)
         container.registryAuth = RegistryAuth(username: "ann", password: password)
         var task = TaskSpec(container: container, logDriver: LogDriver(name: "json-file", options: ["tag": password]))
         task.isConfined = true

@@ -156,13 +156,21 @@ import Testing
         ("network_mode: mine", "network_mode", "use networks"), ("pid: container:a", "pid", "may be on another node"),
         ("ipc: service:db", "ipc", "may be on another node"), ("cgroup: host", "cgroup", "one of its own"),
         ("userns_mode: remap", "userns_mode", "use host, preferred, auto or required"),
-        ("pre_start: [{command: ./migrate}]", "pre_start", "write x-pre-deploy"),
+        ("pre_start: [{command: ./migrate}]\nscale: 2", "pre_start", "one replica; write x-pre-deploy"),
+        ("pre_start: [{command: a}]\ndeploy: {mode: global}", "pre_start", "one replica"),
+        ("pre_start: [{command: a, volumes: [/b]}]", "pre_start", "is not a setting of a step"),
+        ("pre_start: [{user: root}]", "pre_start", "has no command"),
+        (
+            "pre_start: [{command: a}]\nvolumes: ['/srv/a:/a']\ndeploy: {update_config: {order: start-first}}",
+            "pre_start", "would still use the data"
+        ),
         ("volumes_from: [db]", "volumes_from", "declare the volumes under volumes"),
     ])
     func unsupportedHostKeysAreIgnoredWithAWarning(line: String, key: String, part: String) throws {
         let plan = try load(webFile(line))
         #expect(plan.services.first?.spec.task.container.hasHostSettings == false)
         let found = plan.warnings.map(\.description)
+        #expect(plan.services.first?.spec.task.container.startSteps == [])
         #expect(found.count == 1 && found[0].contains(part), "\(found)")
         #expect(found.first?.hasPrefix("compose.yml:4: services.web.\(key) is not supported and ignored: ") == true)
     }
@@ -271,6 +279,16 @@ import Testing
                 Mount(source: .image("tools:1"), target: "/b", subpath: "bin"),
                 Mount(source: .image("tools:2"), target: "/c"),
             ])
+    }
+
+    @Test func stepsAreRead() throws {
+        let plan = try load(
+            webFile("pre_start: [{command: chown 1 /data, user: root, per_replica: false}, {image: 'tool:1'}]"))
+        var second = ContainerHook(command: [])
+        second.image = "tool:1"
+        let container = try #require(plan.services.first).spec.task.container
+        #expect(container.startSteps == [ContainerHook(command: ["chown", "1", "/data"], user: "root"), second])
+        #expect(container.imageNames.contains("tool:1") && plan.warnings.isEmpty)
     }
 
     @Test func hooksAreRead() throws {

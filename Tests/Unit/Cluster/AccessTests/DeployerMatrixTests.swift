@@ -117,6 +117,12 @@ import Testing
             free { $0.task.container.oomScoreAdjustment = 1 },
             needs(.setting, "oom_score_adj") { $0.task.container.oomScoreAdjustment = -1 },
             free { ($0.task.container.startHooks, $0.task.container.stopHooks) = ([hook], [hook]) },
+            free { $0.task.container.startSteps = [hook] },
+            needs(.setting, "privileged") { $0.task.container.startSteps = [privileged] },
+            needs(.image, "blog/web") {
+                $0.task.container.startSteps = [hook]
+                $0.task.container.startSteps[0].image = "blog/web:1"
+            },
             needs(.setting, "privileged") { $0.task.container.startHooks = [privileged] },
             needs(.setting, "privileged") { $0.task.container.stopHooks = [privileged] },
             free {
@@ -273,7 +279,7 @@ import Testing
         check { [$0.task.container] }
         check { [$0.task.container.host] }
         check { $0.task.container.readiness.map { [$0] } ?? [] }
-        check { $0.task.container.startHooks }
+        check { $0.task.container.startSteps + $0.task.container.startHooks }
         check { $0.task.container.secrets }
         check { $0.task.container.mounts }
         check { $0.task.container.mounts.compactMap(\.volume) }

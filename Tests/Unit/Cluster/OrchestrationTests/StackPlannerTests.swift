@@ -33,6 +33,21 @@ import Testing
         #expect(plan.services.map { $0.spec?.task.forceUpdate } == [1, 1, 0, nil, 0])
     }
 
+    @Test func `A pre_start that an older version has ignored waits for the next change of the tasks`() {
+        func step(_ change: (inout WantedService) -> Void) -> PlannedService {
+            var wanted = WantedService(spec("a"))
+            wanted.spec.task.container.startSteps = [ContainerHook(command: ["chown"])]
+            change(&wanted)
+            return planner([wanted], over: [spec("a")]).steps()[0]
+        }
+        let unchanged = step { _ in }
+        #expect(unchanged.action == .keep && unchanged.notes.count == 1)
+        #expect(step { $0.spec.labels["team"] = "b" }.spec?.task.container.startSteps == [])
+        #expect(step { $0.spec.task.container.image = "app:2" }.spec?.task.container.startSteps.count == 1)
+        let edited = step { $0.procedure.appliesStartSteps = true }
+        #expect(edited.spec?.task.container.startSteps.count == 1 && edited.notes.isEmpty)
+    }
+
     @Test func `An unchanged service is written only if it is stuck, unreadable or gets an account`() {
         let specs = ["a", "b", "c", "d"].map { spec($0) }
         var present = specs.map(PresentService.init)

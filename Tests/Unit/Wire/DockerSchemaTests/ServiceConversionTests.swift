@@ -319,6 +319,8 @@ enum Samples {
                 isPrivileged: true)
         ]
         container.stopHooks = [ContainerHook(command: ["flush"])]
+        container.startSteps = container.startHooks
+        container.startSteps[0].image = "tool:1"
         container.readiness = Readiness(.tcp(80))
         let task = TaskSpec(
             container: container, limits: ResourceLimits(nanoCPUs: 1, memoryBytes: 2, pids: 3),

@@ -96,8 +96,9 @@ import Testing
         expected.systemCalls = .all
         #expect(container.host == expected)
         #expect(container.startHooks == former.startHooks && container.stopHooks == former.stopHooks)
+        #expect(container.startSteps == former.startSteps)
         container = try update(
-            container: #","HostConfig":{},"PostStart":[],"prestop":null"#,
+            container: #","HostConfig":{},"PreStart":[],"PostStart":[],"prestop":null"#,
             task: #","Resources":{"MemorySwappiness":-1}"#, of: current
         ).task.container
         #expect(container == ContainerSpec(image: "b"))

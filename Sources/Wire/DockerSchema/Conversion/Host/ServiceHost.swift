@@ -145,22 +145,25 @@ extension Docker.SeccompOptions {
 }
 
 extension ContainerHook {
-    init(_ docker: Docker.Hook, field: String) throws(Failure) {
-        guard let command = docker.Command?.nonEmpty else {
+    init(_ docker: Docker.Hook, field: String, isStep: Bool = false) throws(Failure) {
+        let ownImage = isStep ? docker.Image ?? "" : ""
+        guard docker.Command?.nonEmpty != nil || !ownImage.isEmpty else {
             throw Failure(.invalidArgument, "\(field).Command is missing")
         }
         self.init(
-            command: command, environment: docker.Env ?? [], user: docker.User ?? "",
+            command: docker.Command ?? [], environment: docker.Env ?? [], user: docker.User ?? "",
             workingDirectory: docker.WorkingDir ?? "", isPrivileged: docker.Privileged ?? false)
+        image = ownImage
     }
 }
 
 extension Docker.Hook {
     init(_ hook: ContainerHook) {
-        self.init(Command: hook.command)
+        self.init(Command: hook.command.nonEmpty)
         Env = hook.environment.nonEmpty
         User = hook.user.nonEmpty
         WorkingDir = hook.workingDirectory.nonEmpty
         Privileged = hook.isPrivileged.ifTrue
+        Image = hook.image.nonEmpty
     }
 }
