@@ -94,6 +94,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
         Piece("lexicon", "Tests/peers/lexicon/hook.py", 60, ("client-deps",)),
         Piece("databases", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/databases", 1200),
+        Piece("daemons", f"Tests/peers/daemons/run.sh {PROGRAMS}", 300),
         Piece("shop", f"{SHOP} {PROGRAMS}", 1100, ("client-deps",)),
         Piece("shop/follow", f"{SHOP} {PROGRAMS} FollowedShop", 1100, ("client-deps",)),
         Piece("shop/contained", f"{SHOP} {PROGRAMS} ContainedShop", 600, ("client-deps",)),

@@ -38,6 +38,9 @@ same "a privileged container has no profile" "unconfined wrote wrote mounted " "
 contains "a profile that is not loaded is refused" "$(attempt --security-opt apparmor=own)" "own is not loaded"
 echo 'profile own flags=(attach_disconnected) { file, capability, signal, deny /proc/sys/** w, }' | apparmor_parser -qKr
 same "a named profile applies" "own (enforce) denied denied denied " "$(attempt --security-opt apparmor=own)"
+same "init runs under a named profile" "own (enforce) denied denied denied " "$(attempt --init --security-opt apparmor=own)"
+same "the default profile leaves init's output open" "seen" \
+    "$(swarmctl run --rm --init --network none box:1 sh -c 'echo seen >/proc/1/fd/1' 2>&1)"
 
 phase "tasks and builds"
 cat >/run/stack.yml <<'END'
