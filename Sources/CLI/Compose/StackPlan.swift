@@ -143,6 +143,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var choosesEndpointMode = false
     /// Whether the file has a `monitor` period for updates. The first deployment is then watched strictly.
     public var setsMonitor = false
+    /// Whether the file has `restart` or a `restart_policy`.
+    public var statesRestart = false
     public var edition: Edition?
     /// See ``ServiceProcedure/appliesUserNamespace``.
     public var appliesUserNamespace = true

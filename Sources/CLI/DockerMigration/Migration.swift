@@ -190,6 +190,8 @@ struct Migration {
             if journal.phase.hasDataHere {
                 start = try await returnVolumes(&journal, sides)
             } else if journal.phase == .stopping {
+                // Docker completes the stop of an interrupted command, even after a start.
+                if let compose = record.compose { try await stop(compose, &journal) }
                 // A node that is out of reach must not keep Docker's services down. Its partial copy then stays.
                 for volume in record.copies {
                     _ = try? await MigrationHelpers(engine: try here.engine(volume.place.here))

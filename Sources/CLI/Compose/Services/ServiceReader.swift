@@ -79,6 +79,7 @@ struct ServiceReader {
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
             choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
+            statesRestart: (service["restart"] ?? service["deploy"]?["restart_policy"]) != nil,
             relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
             containerName: containerName, lookupName: lookupName,
             linkedServices: stack.links.filter { $0.service == service.key }.map(\.other),

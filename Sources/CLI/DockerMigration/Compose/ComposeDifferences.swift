@@ -40,8 +40,16 @@ struct ComposeDifferences {
         all.isEmpty ? nil : "container \(container.name) differs from its files in " + all.joined(separator: ", ")
     }
 
-    /// The mounts at which the service would miss the container's data. No option accepts these.
+    /// The reasons for which the service would miss the container's data, or might convert it. No option accepts these.
     var lostData: [String] {
+        if host.VolumesFrom?.isEmpty == false {
+            return ["container \(container.name) has volumes_from, which stacks lack: list its volumes instead"]
+        }
+        if TaggedImage(config.Image ?? "").name != TaggedImage(own.image).name, !hasBuiltName, container.State.Running {
+            return [
+                "container \(container.name) has another image than its files: change them back, or run `docker compose up -d` first"
+            ]
+        }
         let mounted = specMounts
         let written = containerMounts.filter { !$1.hasSuffix(":ro") && mounted[$0]?.replacing(":ro", with: "") != $1 }
         let replaced = anonymousTargets.filter { mounted[$0] != nil }
@@ -64,7 +72,8 @@ struct ComposeDifferences {
             (own.healthcheck?.test.isEmpty == false ? own.healthcheck?.test : image.Healthcheck?.Test) ?? []
         let devices: [String] = (host.Devices ?? []).compactMap(\.PathOnHost)
         let equalities: [(setting: String, isEqual: Bool)] = [
-            ("image", TaggedImage(config.Image ?? "").name == TaggedImage(own.image).name || hasBuiltName),
+            ("network_mode", (host.NetworkMode == "host") == networks.contains("host")),
+            ("mem_limit", host.Memory ?? 0 == spec.task.limits.memoryBytes),
             ("user", config.User ?? "" == user),
             ("working_dir", (config.WorkingDir ?? "").plainPath == folder.plainPath),
             ("hostname", own.hostname.isEmpty || own.hostname == config.Hostname),
@@ -99,7 +108,9 @@ struct ComposeDifferences {
         if host.NetworkMode == "host" { return true }
         let address = { (text: String?) in ["0.0.0.0", "::"].contains(text) ? "" : text ?? "" }
         let bound = (host.PortBindings ?? [:]).flatMap { port, bindings in
-            (bindings ?? []).map { [address($0.HostIp), $0.HostPort?.nonEmpty ?? "0", port] }
+            (bindings ?? []).map {
+                [address($0.HostIp), $0.HostPort?.split(separator: "-").first.map(String.init) ?? "0", port]
+            }
         }
         return Set(bound)
             == Set(

@@ -71,8 +71,8 @@ struct ComposePlan {
     }
 
     private static let adviceOnDifferences =
-        "to keep the containers' settings, correct the files, or put the variables into .env. To take the files' "
-        + "settings, run `docker compose up -d` first, or add --force"
+        "to keep the containers' settings, write them into the files or .env, with single quotes around a value with `$` "
+        + "or one such as 1.10. To take the files' settings, run `docker compose up -d` first, or add --force"
 
     private mutating func add(_ plan: StackPlan) {
         let containers = sides.docker.projectContainers.filter { $0.project == plan.name }
@@ -94,7 +94,7 @@ struct ComposePlan {
             let count = UInt64(own.count(where: \.State.Running))
             if service.spec.mode.isJob || count > 0 && ![.replicated(count), .global].contains(service.spec.mode) {
                 differences.append(
-                    "service \(service.spec.name) has \(count) running containers, and its files ask for \(service.spec.mode.isJob ? "a job" : "another number of replicas")"
+                    "service \(service.spec.name) runs in \(count) containers, which needs `deploy: {replicas: \(count)}` in its files"
                 )
             }
             add(service, own, wave: Self.depth(of: service, in: plan))
@@ -129,6 +129,7 @@ struct ComposePlan {
         taken.aliases = containers.map(\.name).filter { $0 != service.containerName?.name && $0 != service.lookupName }
         taken.isSticky = own.mounts.contains(where: \.bindsData)
         taken.isIdle = running.isEmpty && !service.spec.mode.isJob && service.spec.mode != .global
+        taken.runsOnce = taken.isIdle && containers.contains { $0.State.Status == "exited" && $0.State.ExitCode == 0 }
         for (index, container) in (running.isEmpty ? containers : running).enumerated() {
             addVolumes(of: container, slot: index + 1, service, &taken)
         }
@@ -273,7 +274,7 @@ struct ComposePlan {
             }
             var request = Docker.NetworkCreate(Name: name)
             (request.Driver, request.Attachable, request.Internal) = ("overlay", true, original?.Internal)
-            // Docker's bridge keeps its subnet, so the network takes it only for static addresses.
+            // Only static addresses need Docker's subnet.
             if stacks.flatMap(\.services).flatMap(\.networks).contains(where: {
                 $0.network == name && $0.address != nil
             }) {
@@ -281,8 +282,15 @@ struct ComposePlan {
             }
             compose.sharedNetworks.append(request)
         }
-        guard compose.isOwnDaemon else { return }
-        for network in originals where network.Scope == "local" && planned[network.Name] != nil {
+        var needsSubnet = Set(compose.sharedNetworks.filter { $0.IPAM != nil }.compactMap(\.Name))
+        for case .created(let spec) in stacks.flatMap(\.networks) where spec.subnet != nil {
+            needsSubnet.insert(spec.name)
+        }
+        for network in originals where network.Driver == "bridge" && planned[network.Name] != nil {
+            guard compose.isOwnDaemon || needsSubnet.contains(network.Name) else { continue }
+            if !compose.isOwnDaemon {
+                notes.append("Docker's network \(network.Name) has to give up its subnet, and is removed until --back")
+            }
             var request = Docker.NetworkCreate(Name: network.Name)
             (request.Driver, request.Internal, request.EnableIPv6) = (
                 network.Driver, network.Internal, network.EnableIPv6
@@ -303,6 +311,11 @@ struct ComposePlan {
     private mutating func checkOtherContainers() {
         let moving = sides.docker.projectContainers.filter { record.stacks.contains($0.project) }
         let (networks, volumes) = (Set(moving.flatMap(\.networks)), Set(record.copies.map(\.dockerName)))
+        for other in docker.containers where !other.hasProcesses && !record.stacks.contains(other.project ?? "") {
+            notes += volumes.filter(other.mounts).sorted().map {
+                "container \(other.shownName) is stopped, and would find outdated data in volume \($0)"
+            }
+        }
         for other in docker.containers where other.hasProcesses {
             let mode = other.HostConfig.NetworkMode ?? ""
             let owner = docker.containers.first { ["container:" + $0.Id, "container:" + $0.shownName].contains(mode) }

@@ -34,7 +34,7 @@ struct ComposeRecord: Codable, Hashable {
     var containers: [Container] = []
     /// The networks that are created before the deployments: external ones, and those of several projects.
     var sharedNetworks: [Docker.NetworkCreate] = []
-    /// The networks of swarmd's containers, whose names the stacks need.
+    /// The containers' networks whose subnet the stacks need, or on swarmd their name.
     var removedNetworks: [Docker.NetworkCreate] = []
 
     /// Returns the containers in the order of their start, in groups that start together.
@@ -58,14 +58,18 @@ struct ComposeRecord: Codable, Hashable {
 
     /// Returns the files' plan with the take-over's additions.
     ///
-    /// - Parameter pin: confines the tasks to the node with their data and images.
-    func stack(_ files: StackPlan, pin: Constraint?) throws -> StackPlan {
+    /// - Parameters:
+    ///   - pin: confines the tasks to the node with their data and images.
+    ///   - existing: the services that an earlier attempt has created. Their labels count, as in any later deployment.
+    func stack(_ files: StackPlan, pin: Constraint?, existing: Set<String> = []) throws -> StackPlan {
         var plan = files
         // A rollback would remove the stack, and only the journal may decide that.
         plan.rollsBack = false
         for (index, service) in plan.services.enumerated() {
             guard let taken = services[service.spec.name] else { continue }
-            try taken.apply(to: &plan.services[index], inStack: plan.name, keepsImage: true)
+            if !existing.contains(service.spec.name) {
+                try taken.apply(to: &plan.services[index], inStack: plan.name, keepsImage: true)
+            }
             if let pin, !taken.isIdle { plan.services[index].spec.task.placement.constraints.append(pin) }
         }
         return plan

@@ -37,7 +37,9 @@ extension ComposePlan {
                 "Copied while they are stopped",
                 record.copies.map { "volume \($0.name)" + ($0.bytes.map { " (\(Humanize.size($0)))" } ?? "") }
             ),
-            ("Used in place", binds.sorted()), ("Downtime", stacks.isEmpty ? [] : [downtime]),
+            ("Used in place", binds.sorted()),
+            ("Not copied", ["files that containers have written outside of volumes and binds"]),
+            ("Downtime", stacks.isEmpty ? [] : [downtime]),
             ("Differences", notes + jobs), ("Obstacles", obstacles),
             ("To take it over", obstacles.isEmpty ? ["swarmctl migrate compose --take-over \(names)"] : []),
         ]

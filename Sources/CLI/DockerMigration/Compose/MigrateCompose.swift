@@ -65,6 +65,25 @@ struct MigrateCompose: EngineCommand {
         func containers(of project: String) -> [Docker.Container] {
             sides.docker.projectContainers.filter { $0.project == project }
         }
+
+        /// Divides projects into those that move together, and so share a journal.
+        func groups(among names: [String]) -> [[String]] {
+            let tied = sides.docker.groups(ignoring: []).map { $0.filter(names.contains) }.filter { !$0.isEmpty }
+            return (tied + names.filter { !tied.joined().contains($0) }.map { [$0] }).sorted { $0[0] < $1[0] }
+        }
+
+        /// Says what the user has done by hand after a take-over; nil if only the stacks run.
+        func fault(of journal: MigrationJournal) -> String? {
+            let (stacks, names) = (journal.record.stacks, journal.record.stacks.joined(separator: " "))
+            guard journal.phase == .moved else { return nil }
+            guard sides.here.services.contains(where: { stacks.contains($0.migrationStack) }) else {
+                return
+                    "\(names) was taken over, and then removed. Deploy it again, return its data with `--back \(names)`, "
+                    + "or forget the take-over with `swarmctl config rm \(journal.name)`"
+            }
+            guard stacks.flatMap(containers).contains(where: \.State.Running) else { return nil }
+            return "\(names) runs both here and under Compose: run `docker compose stop` in its folder"
+        }
     }
 
     func validate() throws {
@@ -135,8 +154,8 @@ struct MigrateCompose: EngineCommand {
             try check(journal, source)
             return (journal: back ? journal.following(source.sides.docker) : journal, source: source)
         }
-        let interruption = await CommandInterruption {
-            "interrupted. Repeat the command to finish it; `swarmctl migrate compose` shows how far it has come"
+        let interruption = await CommandInterruption { [back] in
+            "interrupted. Repeat the command to finish it, or undo it with \(back ? "--take-over" : "--back")"
         }
         defer { interruption.end() }
         if back { return try await giveBack(named, others: projects.filter { !moved.contains($0) }) }
@@ -146,8 +165,9 @@ struct MigrateCompose: EngineCommand {
             sources.firstIndex { $0.containers(of: name).contains(where: \.State.Running) }
                 ?? sources.firstIndex { !$0.containers(of: name).isEmpty }
         }
-        let chosen = sources.indices.map { index in (source: sources[index], names: open.filter { home($0) == index }) }
-            .filter { !$0.names.isEmpty }
+        let chosen = sources.indices.flatMap { index in
+            sources[index].groups(among: open.filter { home($0) == index }).map { (source: sources[index], names: $0) }
+        }
         guard takeOver, !dryRun else {
             let shown = journals.filter { projects.isEmpty || $0.record.stacks.contains(where: projects.contains) }
             return try await report(shown, chosen, sources)
@@ -156,30 +176,29 @@ struct MigrateCompose: EngineCommand {
             try await source.migration.finishTakeOver(journal, source.sides)
             try await end(journal.record, source)
         }
+        var obstacles: [String] = []
+        for (source, names) in chosen where chosen.count > 1 { obstacles += try await plan(names, source).obstacles }
+        try Migration.refuse(obstacles, "nothing was changed")
         for (source, names) in chosen { try await takeOver(names, source) }
     }
 
     /// Refuses a journal that the user has overtaken by hand.
     private func check(_ journal: MigrationJournal, _ source: Source) throws {
         let (record, names) = (journal.record, journal.record.stacks.joined(separator: " "))
-        let forget =
-            "To keep Compose's data, run `swarmctl stack rm \(names)`, `swarmctl config rm \(journal.name)`, and "
-            + "`docker compose up -d --force-recreate`"
-        if takeOver, journal.phase == .moved {
-            guard !source.sides.here.services.contains(where: { record.stacks.contains($0.migrationStack) }) else {
-                return
-            }
-            throw CommandFailure(
-                "\(names) was taken over, and then removed. Deploy it again, or return its data with --back. \(forget)")
-        }
+        if takeOver, let fault = source.fault(of: journal) { throw CommandFailure(fault) }
         let started = record.compose?.containers(startedSince: journal.updatedAt, source.sides.docker) ?? []
-        if force || started.isEmpty || record.copies.isEmpty || !journal.phase.hasDataHere { return }
+        if force || takeOver && journal.phase == .moved || started.isEmpty || record.copies.isEmpty
+            || !journal.phase.hasDataHere
+        {
+            return
+        }
         throw CommandFailure(
             "nothing was changed: \(started.joined(separator: ", ")) ran after the volumes were copied, so both sides may "
-                + "have new data. To keep the stack's data, add --force. \(forget)")
+                + "have new data. To keep the stack's data, add --force. To keep Compose's, run `swarmctl stack rm \(names)`, "
+                + "`swarmctl config rm \(journal.name)`, and `docker compose up -d --force-recreate`")
     }
 
-    private func plan(_ names: [String], _ source: Source, sizes: [String: Int64]) async throws -> (
+    private func plan(_ names: [String], _ source: Source) async throws -> (
         plan: ComposePlan, obstacles: [String]
     ) {
         let absolute = { (paths: [String]) in
@@ -197,32 +216,24 @@ struct MigrateCompose: EngineCommand {
         var sides = source.sides
         sides.here = try await source.migration.here.read(images: Set(images))
         let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: source.isOwnDaemon, acceptsDifferences: force)
-        let plan = ComposePlan(read, blank, sides, sizes: sizes)
+        let plan = ComposePlan(
+            read, blank, sides, sizes: try await source.migration.volumeSizes(on: source.migration.docker))
         return (plan, try await source.migration.obstacles(to: plan, sides))
     }
 
     private func report(
         _ journals: [MigrationJournal], _ chosen: [(source: Source, names: [String])], _ sources: [Source]
     ) async throws {
-        let running = Set(sources.flatMap(\.sides.docker.projectContainers).filter(\.State.Running).map(\.project))
-        let states = journals.map { journal in
-            let isTwice = journal.phase == .moved && !running.isDisjoint(with: journal.record.stacks)
-            return journal.phase.advice(journal.record.stacks)
-                + (isTwice ? ". Compose's containers run too: stop them with `docker compose stop`" : "")
+        let faults = journals.map { journal in
+            sources.first { $0.isOwnDaemon == journal.record.compose?.isOwnDaemon }?.fault(of: journal)
         }
+        let states = zip(journals, faults).map { $1 ?? $0.phase.advice($0.record.stacks) }
         var paragraphs = MigrationReport.paragraphs([("Migrations under way or done", states)])
-        var isRefused = false
+        var isRefused = faults.contains { $0 != nil }
         for (source, names) in chosen {
-            let sizes = try await source.migration.volumeSizes(on: source.migration.docker)
-            let groups = source.sides.docker.groups(ignoring: []).map { $0.filter(names.contains) }.filter {
-                !$0.isEmpty
-            }
-            let single = names.filter { !groups.joined().contains($0) }.map { [$0] }
-            for group in (groups + single).sorted(by: { $0[0] < $1[0] }) {
-                let (plan, obstacles) = try await plan(group, source, sizes: sizes)
-                paragraphs.append(plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose)))
-                if !obstacles.isEmpty { isRefused = true }
-            }
+            let (plan, obstacles) = try await plan(names, source)
+            paragraphs.append(plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose)))
+            if !obstacles.isEmpty { isRefused = true }
         }
         Console.line(paragraphs.isEmpty ? "This machine has no Compose project" : paragraphs.joined(separator: "\n\n"))
         if isRefused { throw ExitCode(1) }
@@ -230,11 +241,10 @@ struct MigrateCompose: EngineCommand {
 
     private func takeOver(_ names: [String], _ source: Source) async throws {
         let migration = source.migration
-        let (plan, obstacles) = try await plan(
-            names, source, sizes: try await migration.volumeSizes(on: migration.docker))
+        let (plan, obstacles) = try await plan(names, source)
         try Migration.refuse(obstacles, "nothing was changed")
         for note in plan.notes { Console.error("NOTE: " + note) }
-        Console.line("The downtime will be \(plan.downtime)")
+        Console.line("The downtime will be \(plan.downtime). To give up, press Ctrl-C, and run --back")
         let record = try await migration.prepare(plan)
         // Copying images takes time, in which Compose may have replaced a container.
         let sides = try await migration.readProjects()

@@ -53,7 +53,7 @@ extension Migration {
     /// The exit code after SIGKILL.
     private static let killed: Int32 = 137
 
-    /// A node's bridge and a network of the cluster cannot have the same name.
+    /// A network of the cluster cannot have the subnet of a bridge, nor the name of one of swarmd's.
     func removeNetworks(of compose: ComposeRecord) async throws {
         for entry in compose.containers {
             for network in try await inspect(entry)?.networks ?? [] where entry.endpoints[network] != nil {
@@ -72,7 +72,6 @@ extension Migration {
 
     private func restoreNetworks(of compose: ComposeRecord) async throws {
         for request in compose.removedNetworks where try await scope(of: request.Name ?? "") != "local" {
-            try await docker.manager.removeIfPresent(["networks", request.Name ?? ""])
             try await docker.manager.send("POST", ["networks", "create"], [], request)
         }
         for entry in compose.containers {
@@ -87,7 +86,7 @@ extension Migration {
 
     /// - Returns: the moment at which all containers ran.
     func start(_ compose: ComposeRecord, _ journal: inout MigrationJournal) async throws -> ContinuousClock.Instant {
-        try await removeObjects(of: journal.record.stacks)
+        try await removeObjects(of: compose)
         try await restoreNetworks(of: compose)
         for wave in compose.waves {
             try await journal.confirm(here.manager)
@@ -131,11 +130,16 @@ extension Migration {
     }
 
     /// Removes the stacks' networks, secrets and configs. One that another stack uses must not keep the projects down.
-    private func removeObjects(of stacks: [String]) async throws {
+    private func removeObjects(of compose: ComposeRecord) async throws {
         var muted = here.manager
         muted.output = CommandOutput { _ in }
         do {
-            try await StackRemoval(of: stacks, Waiting(limit: wait.limit, quiet: true), muted).run()
+            try await StackRemoval(of: compose.projects.map(\.name), Waiting(limit: wait.limit, quiet: true), muted)
+                .run()
+            for network in try await muted.stackObjects().networks
+            where compose.sharedNetworks.contains(where: { $0.Name == network.Name }) {
+                try await muted.removeIfPresent(["networks", network.Id])
+            }
         } catch let failure as CommandFailure where failure.disconnection == nil {
             Console.error("NOTE: objects of the stack stay here: \(failure.message)")
         }

@@ -19,9 +19,16 @@ extension Migration {
 
     /// Returns the bytes in a side's volumes, by name.
     func volumeSizes(on side: MigrationSide) async throws -> [String: Int64] {
+        var usage = JSONValue.null
+        // Docker refuses the request while it answers another one.
+        try await MigrationWait(limit: .seconds(MigrationLimits.answerSeconds)).until("the volumes' sizes are unknown")
+        {
+            do {
+                usage = try await side.manager.get(["system", "df"], [("type", "volume"), ("verbose", "1")])
+                return []
+            } catch let failure as CommandFailure where failure.httpStatus != nil { return [failure.message] }
+        }
         // Version 1.52 of the API has moved the list.
-        let usage = try await side.manager.get(
-            ["system", "df"], [("type", "volume"), ("verbose", "1")], as: JSONValue.self)
         guard case .array(let volumes)? = usage["Volumes"] ?? usage["VolumeUsage"]?["Items"] else { return [:] }
         var sizes: [String: Int64] = [:]
         for volume in volumes {
@@ -139,23 +146,23 @@ extension Migration {
     /// Reads a journal's files again, and refuses them if they no longer describe the containers, as from another shell.
     func composeStacks(of record: MigrationRecord, _ sides: SpecTranslation) async throws -> [StackPlan] {
         guard let compose = record.compose else { return [] }
+        let existing = Set(sides.here.services.map(\.name))
         var stacks: [StackPlan] = []
         for source in compose.projects {
             let files = try await source.plan(here.manager)
-            var differences = ComposePlan.comparisons(of: files, sides.docker).flatMap { comparison in
-                comparison.lostData
-                    + (compose.acceptsDifferences || acceptsLosses ? [] : [comparison.summary].compactMap { $0 })
-            }
-            differences += files.services.filter { compose.services[$0.spec.name] == nil }.map {
-                "service \($0.spec.name) is new in the files"
-            }
-            try Self.refuse(differences, "the files or variables must be as they were when the take-over began")
-            stacks.append(try compose.stack(files, pin: Self.pin(compose, sides)))
+            let comparisons = ComposePlan.comparisons(of: files, sides.docker)
+            let lost = comparisons.filter { !existing.contains($0.container.serviceName) }.flatMap(\.lostData)
+            try Self.refuse(lost, "the files have changed since the take-over began")
+            try Self.refuse(
+                compose.acceptsDifferences || acceptsLosses ? [] : comparisons.compactMap(\.summary),
+                "the files or variables have changed since the take-over began. If that is intended, add --force")
+            stacks.append(try compose.stack(files, pin: Self.pin(compose, sides), existing: existing))
         }
         return stacks
     }
 
-    /// Deploys the stacks at the same time, because a proxy may not start before the services of another one.
+    /// Deploys the stacks at the same time, because each may need another's services. Those with published ports wait until
+    /// the others' services exist: nginx ends if it cannot resolve an upstream.
     ///
     /// - Returns: the moment at which all deployments had succeeded.
     func deploy(_ stacks: [StackPlan], _ journal: inout MigrationJournal, _ sides: SpecTranslation) async throws
@@ -173,7 +180,19 @@ extension Migration {
         }
         try await journal.confirm(here.manager)
         let failures = await withTaskGroup(of: CommandFailure?.self) { [policy, engine = here.manager] group in
-            for stack in stacks { group.addTask { await StackDeployment(stack, policy, engine).run().failure } }
+            let inner = stacks.filter { $0.services.allSatisfy(\.spec.ports.isEmpty) }
+            for stack in stacks {
+                group.addTask {
+                    let awaited = Set(inner.contains(stack) ? [] : inner.flatMap(\.services).map(\.spec.name))
+                    try? await MigrationWait(limit: .seconds(MigrationLimits.answerSeconds)).until(
+                        "services are missing"
+                    ) {
+                        awaited.subtracting(try await engine.get(["services"], as: [Docker.Service].self).map(\.name))
+                            .sorted()
+                    }
+                    return await StackDeployment(stack, policy, engine).run().failure
+                }
+            }
             return await group.reduce(into: [CommandFailure]()) { if let failure = $1 { $0.append(failure) } }
         }
         if var failure = failures.first {

@@ -71,14 +71,18 @@ package struct StackPreview: Encodable {
             || services.contains { $0.trial?.Refusal != nil }
     }
 
+    /// The obstacles that remain if a container gives up its volume or port.
+    private static let lastingFilters: Set = ["resources", "constraints", "platforms", "maxReplicas", "paths"]
+
     /// The reasons for which a new stack would be refused, or one of its services would find too few nodes.
     package var obstacles: [String] {
         let unplaced = services.compactMap { service -> String? in
             guard let trial = service.trial else { return nil }
             if let refusal = trial.Refusal { return "service \(service.name): \(refusal)" }
-            guard trial.Nodes.values.reduce(trial.Kept, +) < trial.Tasks else { return nil }
+            let lasting = trial.Obstacles.filter { Self.lastingFilters.contains($0.Filter) }
+            guard trial.Nodes.values.reduce(trial.Kept, +) < trial.Tasks, !lasting.isEmpty else { return nil }
             return "service \(service.name) would find too few nodes: "
-                + trial.Obstacles.map(\.Explanation).joined(separator: "; ")
+                + lasting.map(\.Explanation).joined(separator: "; ")
         }
         return refusals + (verdict?.lines ?? []) + unplaced
     }

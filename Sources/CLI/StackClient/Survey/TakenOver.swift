@@ -21,6 +21,8 @@ package struct TakenOver: Codable, Hashable, Sendable {
     package var isSticky = false
     /// Whether its container had ended, so that it has no replicas until it changes.
     package var isIdle = false
+    /// Whether its container had exited with 0. Without `restart` in the files, it then runs once after each change.
+    package var runsOnce = false
 
     package init(image: String) { self.image = image }
 
@@ -56,6 +58,7 @@ package struct TakenOver: Codable, Hashable, Sendable {
             service.spec.labels[OwnLabel.sticky.name] = "true"
         }
         if keepsImage { (service.spec.task.container.image, service.build, service.looksUpImage) = (image, nil, false) }
+        if runsOnce, !service.statesRestart { service.spec.task.restart.condition = .none }
         if isIdle { service.spec.mode = .replicated(0) }
     }
 }

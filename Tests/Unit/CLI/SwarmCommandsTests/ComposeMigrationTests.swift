@@ -103,7 +103,7 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
     }
 
     @Test(arguments: [
-        ("postgres:15", "postgres:17", "image"), ("127.0.0.1:5432", "5432", "ports"),
+        ("    ports", "    mem_limit: 50m\n    ports", "mem_limit"), ("127.0.0.1:5432", "5432", "ports"),
         (#""data:/data""#, #""data:/data", "./conf:/conf:ro""#, "volumes./conf"),
         ("    ports", "    command: postgres -d\n    ports", "command"),
         ("    ports", "    user: app\n    ports", "user"),
@@ -133,6 +133,23 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
             obstacles == [
                 "container shop-db-1 keeps \(mount), which its files do not mount there: make the files say so"
             ])
+    }
+
+    @Test func noOptionStartsAnotherImageOnTheData() throws {
+        var machine = try ComposeMachine()
+        machine.blank.acceptsDifferences = true
+        let obstacles = try machine.plan(ComposeMachine.shop.replacing(":15", with: ":17")).obstacles
+        #expect(obstacles.first?.hasPrefix("container shop-db-1 has another image") == true)
+    }
+
+    @Test func dockersNetworkIsRemovedOnlyForItsSubnet() throws {
+        var machine = try ComposeMachine()
+        machine.sides.docker.objects.networks = [try decoded(#"{"Name": "shop_default", "Driver": "bridge"}"#)]
+        #expect(try machine.plan().compose.removedNetworks == [])
+        let plan = try machine.plan(
+            ComposeMachine.shop + "\nnetworks: {default: {ipam: {config: [{subnet: 10.77.0.0/24}]}}}")
+        #expect(plan.compose.removedNetworks.map(\.Name) == ["shop_default"])
+        #expect(plan.compose.containers[0].endpoints["shop_default"] != nil)
     }
 
     @Test func aPulledImageKeepsItsDigest() throws {
@@ -221,6 +238,9 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         #expect(try Self.update(ComposeMachine.shop, objects, policy) == nil)
         let next = try #require(try Self.update(ComposeMachine.shop.replacing(":15", with: ":17"), objects, policy))
         #expect(next.mode == .replicated(1))
+        #expect(next.task.restart.condition == .none)
+        let server = ComposeMachine.shop.replacing("    ports", with: "    restart: always\n    ports")
+        #expect(try Self.update(server, objects, policy)?.task.restart.condition == .any)
         #expect(TakenOver(of: Docker.ServiceSpec(next))?.isIdle == false)
     }
 
