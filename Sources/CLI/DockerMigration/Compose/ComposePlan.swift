@@ -235,7 +235,13 @@ struct ComposePlan {
             MigrationRecord.Volume(
                 place: MigrationRecord.Place(docker: node, here: node), dockerName: volume.Name, name: name,
                 labels: labels, bytes: sizes[volume.Name]))
-        if record.copies.contains(where: { $0.name == name }), here.volume(name) != nil {
+        guard record.copies.contains(where: { $0.name == name }), here.volume(name) != nil else { return }
+        let others = sides.here.services.filter { !record.stacks.contains($0.migrationStack) }
+        if let user = others.first(where: { sides.here.volumeNames(of: $0).contains(name) }) {
+            obstacles.append(
+                "volume \(name) has the data of service \(user.name) here. To share it, use `swarmctl stack deploy` for this project"
+            )
+        } else {
             obstacles.append(
                 "volume \(name) exists here, and is never overwritten. If the project's is the one to keep, run "
                     + "`swarmctl volume rm \(name)`")

@@ -83,6 +83,8 @@ extension Docker.Container {
     /// The name of its service in this cluster.
     var serviceName: String { "\(project)_\(ServiceKeys.name(for: service))" }
     var networks: Set<String> { Set(NetworkSettings.Networks.keys.filter { PredefinedNetwork(rawValue: $0) == nil }) }
+    /// Whether it runs, or a reboot would start it.
+    var mayRun: Bool { State.Running || HostConfig.RestartPolicy?.Name == "always" }
     var volumes: Set<String> { Set(Mounts.filter { $0.mountType == "volume" }.compactMap(\.Name)) }
 }
 

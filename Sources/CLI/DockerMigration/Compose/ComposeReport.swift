@@ -13,6 +13,17 @@ extension ComposePlan {
     /// A loaded image is stored both packed and unpacked.
     var copiedBytes: Int64 { volumeBytes + (compose.isOwnDaemon ? 0 : 2 * images.map(\.original.Size).reduce(0, +)) }
 
+    /// Names the variables that a deployment from another shell would lack.
+    var shellVariables: [String] {
+        let own = Set(ProcessInfo.processInfo.environment.keys).subtracting(["HOME", "PATH", "PWD", "USER"])
+        return stacks.compactMap { stack in
+            let names = own.intersection(stack.namedVariables).subtracting(stack.clearVariables).sorted()
+            return names.isEmpty
+                ? nil
+                : "the files of \(stack.name) take \(names.joined(separator: ", ")) from this shell. For later deployments, use .env or `swarmctl stack env set`"
+        }
+    }
+
     var downtime: String {
         let seconds = MigrationLimits.estimatedRestartSeconds + volumeBytes / MigrationLimits.estimatedBytesPerSecond
         let unknown = record.copies.filter { $0.bytes == nil }.map(\.name).joined(separator: ", ")

@@ -72,17 +72,22 @@ struct MigrateCompose: EngineCommand {
             return (tied + names.filter { !tied.joined().contains($0) }.map { [$0] }).sorted { $0[0] < $1[0] }
         }
 
+        func hasStack(of journal: MigrationJournal) -> Bool {
+            sides.here.services.contains { journal.record.stacks.contains($0.migrationStack) }
+        }
+
         /// Says what the user has done by hand after a take-over; nil if only the stacks run.
         func fault(of journal: MigrationJournal) -> String? {
             let (stacks, names) = (journal.record.stacks, journal.record.stacks.joined(separator: " "))
             guard journal.phase == .moved else { return nil }
-            guard sides.here.services.contains(where: { stacks.contains($0.migrationStack) }) else {
+            guard hasStack(of: journal) else {
                 return
                     "\(names) was taken over, and then removed. Deploy it again, return its data with `--back \(names)`, "
                     + "or forget the take-over with `swarmctl config rm \(journal.name)`"
             }
-            guard stacks.flatMap(containers).contains(where: \.State.Running) else { return nil }
-            return "\(names) runs both here and under Compose: run `docker compose stop` in its folder"
+            guard stacks.flatMap(containers).contains(where: \.mayRun) else { return nil }
+            return
+                "\(names) has moved here, but Compose has started it again: `--take-over \(names)` stops those containers"
         }
     }
 
@@ -172,7 +177,12 @@ struct MigrateCompose: EngineCommand {
             let shown = journals.filter { projects.isEmpty || $0.record.stacks.contains(where: projects.contains) }
             return try await report(shown, chosen, sources)
         }
-        for (journal, source) in named {
+        for (var journal, source) in named {
+            if let compose = journal.record.compose, source.fault(of: journal) != nil {
+                Console.line("Stopping the containers that Compose has started again. Their volumes are not copied")
+                try await source.migration.stop(compose, &journal)
+                try await source.migration.requireStopped(journal.record, since: LocalTime.now)
+            }
             try await source.migration.finishTakeOver(journal, source.sides)
             try await end(journal.record, source)
         }
@@ -185,7 +195,9 @@ struct MigrateCompose: EngineCommand {
     /// Refuses a journal that the user has overtaken by hand.
     private func check(_ journal: MigrationJournal, _ source: Source) throws {
         let (record, names) = (journal.record, journal.record.stacks.joined(separator: " "))
-        if takeOver, let fault = source.fault(of: journal) { throw CommandFailure(fault) }
+        if takeOver, !source.hasStack(of: journal), let fault = source.fault(of: journal) {
+            throw CommandFailure(fault)
+        }
         let started = record.compose?.containers(startedSince: journal.updatedAt, source.sides.docker) ?? []
         if force || takeOver && journal.phase == .moved || started.isEmpty || record.copies.isEmpty
             || !journal.phase.hasDataHere
@@ -232,7 +244,8 @@ struct MigrateCompose: EngineCommand {
         var isRefused = faults.contains { $0 != nil }
         for (source, names) in chosen {
             let (plan, obstacles) = try await plan(names, source)
-            paragraphs.append(plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose)))
+            paragraphs.append(
+                plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose) + plan.shellVariables))
             if !obstacles.isEmpty { isRefused = true }
         }
         Console.line(paragraphs.isEmpty ? "This machine has no Compose project" : paragraphs.joined(separator: "\n\n"))
@@ -251,6 +264,7 @@ struct MigrateCompose: EngineCommand {
         let journal = try await MigrationJournal.begin(record, migration.here.manager)
         try await migration.finishTakeOver(journal, sides, isNew: true)
         try await end(record, source)
+        plan.shellVariables.forEach(Console.warning)
     }
 
     private func end(_ record: MigrationRecord, _ source: Source) async throws {
