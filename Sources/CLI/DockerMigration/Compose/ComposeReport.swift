@@ -17,7 +17,7 @@ extension ComposePlan {
     var shellVariables: [String] {
         let own = Set(ProcessInfo.processInfo.environment.keys).subtracting(["HOME", "PATH", "PWD", "USER"])
         return stacks.compactMap { stack in
-            let names = own.intersection(stack.namedVariables).subtracting(stack.clearVariables).sorted()
+            let names = own.intersection(stack.namedVariables).sorted()
             return names.isEmpty
                 ? nil
                 : "the files of \(stack.name) take \(names.joined(separator: ", ")) from this shell. For later deployments, use .env or `swarmctl stack env set`"
