@@ -15,7 +15,7 @@ from settings import SETTINGS
 from testbed import IMAGE, MANAGER, WORKERS, Testbed, eventually
 
 # Lists whose order has a meaning. Clients sort the others.
-ORDERED = {"Args", "Command", "Test", "Preferences", "PostStart", "PreStop"}
+ORDERED = {"Args", "Command", "Test", "Preferences", "PreStart", "PostStart", "PreStop"}
 # Time for a task's log, or a change of the network, to arrive. Ports and names follow the tasks' states a little later.
 SETTLE_SECONDS = 20
 # The version that exits at once.

@@ -1,0 +1,158 @@
+"""What a compose file takes for granted at the start and the end of a task, and the causes that a deployment names."""
+
+from pathlib import Path
+from typing import Any
+
+from harness import IMAGE, PYTHON, LabCase, eventually, slow
+from harness.upgrades import ReleaseCase
+from provider_peers import identity
+
+QUICK = {"update_config": {"monitor": "100ms"}, "restart_policy": {"delay": "100ms"}}
+APP = {"image": IMAGE, "init": True, "command": "sleep 9999", "volumes": ["data:/data"], "deploy": QUICK}
+CHECK = {"test": "test -e /tmp/up", "interval": "500ms", "retries": 2}
+
+
+def shell(line: str) -> list[str]:
+    return ["sh", "-c", line.replace("$", "$$")]
+
+
+class AppCase(LabCase):
+    managers, workers = 1, 0
+
+    @property
+    def app(self) -> str:
+        return f"{self.name}_app"
+
+    def file(self, **keys: Any) -> dict[str, Any]:
+        return {"services": {"app": APP | keys}, "volumes": {"data": {}}}
+
+    def inside(self, *command: str) -> str:
+        return self.swarmctl("exec", self.app, *command).text
+
+    def ids(self) -> list[str]:
+        return [task["ID"] for task in self.tasks(self.app)]
+
+
+class LateChecksAndKills(AppCase):
+    budget_seconds, at_once = 40, 4
+
+    def test_a_migration_outlasts_its_health_check(self) -> None:
+        self.deploy(self.file(healthcheck=CHECK, command=shell("touch /tmp/up; sleep 9999")))
+        migration = shell("until test -e /data/go; do sleep 0.1; done; touch /tmp/up; sleep 9999")
+        counted = CHECK | {"test": "echo >>/tmp/checks; test -e /tmp/up"}
+        late = self.deploy(self.file(healthcheck=counted, command=migration), "--timeout=4s", must_succeed=False)
+        self.assertEqual(late.status, 3, late.output)
+        (task,) = self.bed.get("/tasks", filters={"service": [self.app], "desired-state": ["running"]})
+        container = task["Status"]["ContainerStatus"]["ContainerID"]
+        self.becomes(lambda: int(self.swarmctl("exec", container, "sh", "-c", "wc -l </tmp/checks").text) > 12, True)
+        self.swarmctl("exec", container, "touch", "/data/go")
+        self.becomes(self.ids, [task["ID"]])
+
+    def test_a_version_that_listens_is_stopped_for_its_health(self) -> None:
+        self.deploy(self.file(healthcheck=CHECK, command=shell("touch /tmp/up; sleep 9999")))
+        self.fails_with("unhealthy", self.deploy, self.file(healthcheck=CHECK, command="httpd -f"), "--timeout=30s")
+
+    def test_a_kill_after_the_grace_period_is_named_once(self) -> None:
+        def deploy(version: int, replicas: int = 1) -> str:
+            deaf = {"init": False, "stop_grace_period": "1s", "environment": {"V": version}}
+            file = self.file(**deaf, deploy=QUICK | {"replicas": replicas})
+            file["services"]["idle"] = APP | deaf | {"volumes": []}
+            return self.deploy(file).output
+
+        deploy(1)
+        said = deploy(2)
+        self.assertIn(f"{self.app}.1 was killed after stop_grace_period (1s)", said)
+        self.assertEqual(said.count("stop_grace_period"), 1, said)
+        self.assertIn("stop_grace_period", self.swarmctl("service", "ps", "--no-trunc", self.app).text)
+        self.assertNotIn("stop_grace_period", deploy(2, replicas=2))
+        self.assertIn("stop_grace_period", self.swarmctl("service", "update", "--force", self.app).output)
+
+    def test_a_route_to_https_is_named(self) -> None:
+        def status() -> str:
+            return self.swarmctl("status", "--all", must_succeed=False).output
+
+        pem, _ = identity(self.folder, "peer", "127.0.0.1")
+        peer = [f"{Path(__file__).resolve().with_name('tls_peer.py')}:/peer.py:ro", f"{pem}:/peer.pem:ro"]
+        route = {"host": "a.test", "port": 443, "certificate": "none"}
+        file = self.file(command=[PYTHON, "-BES", "/peer.py"], volumes=["/usr:/usr:ro", *peer], **{"x-http": route})
+        self.deploy(file)
+        eventually(lambda: self.assertIn("Set `protocol: https`", status()))
+        self.assertIn("Set `protocol: https`", self.deploy(file).output)
+        route["protocol"] = "https"
+        self.assertNotIn("protocol: https", self.deploy(file).output + status())
+
+
+class StartSteps(AppCase):
+    budget_seconds, at_once = 40, 4
+
+    def test_steps_run_in_order_once_for_each_version(self) -> None:
+        def deploy(version: int) -> None:
+            steps = [
+                {"command": shell("chown 1000 /data; echo one $V $(id -u) >>/data/log; chmod 666 /data/*; echo said")},
+                {"command": shell("echo $W $(id -u) $(pwd) $(wget -qO- peer) >>/data/log"), "user": "5",
+                 "working_dir": "/etc", "environment": {"W": "two"}},
+            ]
+            program = shell("trap 'sleep 1; echo end >>/data/log; exit' TERM; touch /data/own; sleep 9999 & wait")
+            file = self.file(user="1000", cap_drop=["ALL"], environment={"V": version}, pre_start=steps,
+                             command=program, depends_on=["peer"])
+            file["services"]["peer"] = APP | {"command": "httpd -f -h /www", "volumes": []}
+            self.deploy({"x-swarm-edition": 2027} | file, "--strict")
+
+        deploy(1)
+        first = ["one 1 0", "two 5 /etc hello"]
+        self.assertEqual(self.inside("cat", "/data/log").splitlines(), first)
+        self.assertEqual(self.inside("stat", "-c%u", "/data/own"), "1000")
+        self.assertIn("said", self.swarmctl("service", "logs", self.app).output)
+        (task,) = self.tasks(self.app)
+        self.swarmctl("kill", task["Status"]["ContainerStatus"]["ContainerID"])
+        self.becomes(lambda: self.ids() not in ([], [task["ID"]]), True)
+        deploy(2)
+        self.assertEqual(self.inside("cat", "/data/log").splitlines(), [*first, "end", "one 2 0", first[1]])
+        before = self.ids()
+        exported = self.swarmctl("stack", "export", self.name).stdout
+        self.assertIn("pre_start", exported)
+        self.deploy(exported)
+        self.assertEqual(self.ids(), before)
+        self.swarmctl("stack", "rollback", self.name)
+        self.assertEqual(self.inside("tail", "-n3", "/data/log").splitlines(), ["end", *first])
+
+    def test_a_failing_step_ends_its_task(self) -> None:
+        steps = [{"command": shell("echo no schema; exit 3")}, {"command": "touch /data/second"}]
+        self.deploy(self.file())
+        self.fails_with("exit code 3: no schema", self.deploy, self.file(pre_start=steps), "--on-failure=rollback")
+        self.assertEqual(self.inside("ls", "/data"), "")
+
+    def test_added_replicas_and_commands_run_no_step(self) -> None:
+        self.deploy(self.file(pre_start=[{"command": shell("echo step >>/data/log")}]))
+        self.swarmctl("service", "scale", f"{self.app}=2")
+        self.swarmctl("service", "update", "--env-add=V=2", self.app)
+        self.assertEqual(self.swarmctl("service", "run", self.app, "--", "cat", "/data/log").text, "step")
+        self.assertIn("pre_start is skipped", self.swarmctl("service", "logs", self.app).output)
+
+    def test_a_step_ends_with_its_task(self) -> None:
+        marks = self.folder / "marks"
+        marks.mkdir()
+        step = shell("trap 'touch /marks/ended; exit' TERM; touch /marks/begun; sleep 9999 & wait")
+        self.deploy(self.file(volumes=[f"{marks}:/marks"], pre_start=[{"command": step}]), "--detach")
+        self.becomes((marks / "begun").exists, True)
+        self.swarmctl("stack", "rm", self.name)
+        self.becomes((marks / "ended").exists, True)
+
+
+@slow
+class StartStepsThroughAnUpgrade(AppCase, ReleaseCase):
+    version = "0.8.0"
+
+    def test_an_ignored_step_runs_with_the_next_change(self) -> None:
+        steps = [{"command": "touch /data/stepped"}]
+        file = self.file(pre_start=steps)
+        self.old_swarmctl("stack", "deploy", "--resolve-image=never", "-c", self.write("old.yml", file), self.name)
+        first = self.ids()
+        self.assertIn("is ignored until all nodes run", self.deploy(file).output)
+        self.upgrade("n1")
+        self.becomes(lambda: self.bed.get("/nodes/n1")["Description"]["Engine"]["EngineVersion"] == self.version, False)
+        for _ in range(2):
+            self.assertIn("runs with the next change", self.deploy(file).output)
+            self.assertEqual(self.ids(), first)
+        self.deploy(self.file(pre_start=steps, environment={"V": "2"}))
+        self.assertEqual(self.inside("ls", "/data"), "stepped")
