@@ -70,6 +70,11 @@ extension ContainerTasks {
             let data = names.map { "\($0) \((try? volumes.folders.find($0))?.created?.nanoseconds ?? 0)" }
             let mark = (["\(task.serviceVersion)"] + data).joined(separator: "\n")
             if !others.contains(where: { (try? File.readText(records.stepsFile($0.id))) == mark }) {
+                for other in others where other.desiredState > .running && usesData(other, of: own) {
+                    // One grace period for requests under way, and one after the signal.
+                    let limit = other.spec.container.stopGracePeriod * 2 + .seconds(AgentLimits.drainSeconds)
+                    _ = try? await self.container(of: other.id)?.wait(upTo: limit)
+                }
                 if let user = others.first(where: { usesData($0, of: own) }) {
                     append(Array("swarmd: pre_start is skipped: \(user.name) uses the data\n".utf8), toLogOf: container)
                     return try await container.start()
