@@ -1,0 +1,94 @@
+"""What a file for Compose takes for granted: joinable networks, Docker's addresses, and a restart after an edit."""
+
+from harness import IMAGE, LabCase, Result, releases, slow
+
+SOCKET = "/var/run/docker.sock:/var/run/docker.sock"
+
+
+def idle(**keys: object) -> dict:
+    return {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL"} | keys
+
+
+def stack(attachable: bool = False, **keys: object) -> dict:
+    return {"services": {"app": idle(**keys)}, "networks": {"default": {"attachable": True} if attachable else {}}}
+
+
+class ComposeHabits(LabCase):
+    managers, workers, at_once, budget_seconds = 1, 1, 3, 40
+
+    def job(self, node: str = "n1") -> Result:
+        words = "run", "--rm", f"--network={self.name}_default", IMAGE, "nslookup", "-type=a", "app"
+        return self.swarmctl(*words, node=node, must_succeed=False)
+
+    def task_ids(self) -> list[str]:
+        return [task["ID"] for task in self.tasks(f"{self.name}_app")]
+
+    def test_jobs_join_the_new_network_of_a_runner(self) -> None:
+        self.deploy(stack(volumes=[SOCKET]))
+        self.assertEqual(self.job().status, 0)
+        self.assertNotIn("network", self.deploy(stack(volumes=[SOCKET])).stderr)
+
+    def test_a_runners_existing_network_is_opened_only_on_request(self) -> None:
+        self.swarmctl("network", "create", f"--label=com.docker.stack.namespace={self.name}", f"{self.name}_default")
+        self.assertNotIn("network", self.deploy(stack(volumes=[SOCKET])).stderr)
+        self.assertIn("write `attachable: true`", self.job().stderr)
+        tasks, opened = self.task_ids(), stack(True, volumes=[SOCKET])
+        self.assertIn("becomes attachable", self.deploy(opened, "--dry-run").stdout)
+        self.assertNotEqual(self.job().status, 0)
+        self.assertNotIn("network", self.deploy(opened).stderr)
+        self.assertEqual((self.job().status, self.job("n2").status, self.task_ids()), (0, 0, tasks))
+
+    def test_a_deployer_opens_its_own_network(self) -> None:
+        self.bed.enrol("ann", "--deploy", self.name)
+        for attachable in (False, True):
+            words = "stack", "deploy", "--resolve-image=never", "-c", self.write("a.yml", stack(attachable)), self.name
+            self.execute(*self.command_of("ann", "swarmctl", *words))
+            self.assertEqual(self.job().status == 0, attachable)
+
+    def test_the_network_of_another_stack_stays_closed(self) -> None:
+        self.swarmctl("network", "create", "--label=com.docker.stack.namespace=other", f"{self.name}_default")
+        self.assertIn("is not changed", self.deploy(stack(True), "--detach").stderr)
+        self.assertNotEqual(self.job().status, 0)
+
+    def test_dockers_addresses_get_hints_that_strict_ignores(self) -> None:
+        variables = {"DB": "pg://ann:hunter2@172.17.0.1/db", "PROXIES": "172.16.0.0/12"}
+        variables["ALL"] = "172.16.0.0/12,10.0.0.0/8"
+        said = self.deploy(stack(environment=variables), "--strict", "--detach").stderr
+        self.assertRegex(said, "environment.DB .*host-gateway")
+        self.assertIn("environment.PROXIES lists a range", said)
+        self.assertNotRegex(said, "hunter2|environment.ALL")
+
+    def test_changed_files_are_named_until_the_task_restarts(self) -> None:
+        paths = {name: self.write(name, "old") for name in ("edited", "replaced", "untouched", "state.json")}
+        volumes = [f"{path}:/{name}:{'rw' if name == 'state.json' else 'ro'}" for name, path in paths.items()]
+        file = stack(volumes=volumes, deploy={"placement": {"constraints": ["node.role == worker"]}})
+        self.deploy(file)
+        self.assertEqual(self.deploy(file).stderr, "")
+        tasks = self.task_ids()
+        paths["edited"].write_text("new")
+        self.write("next", "new").rename(paths["replaced"])
+        self.swarmctl("exec", f"{self.name}_app.1", "sh", "-c", "echo own >/state.json")
+        said = self.deploy(file, "--strict").stderr
+        self.assertEqual([name for name, path in paths.items() if str(path) in said], ["edited", "replaced"])
+        self.assertEqual(self.task_ids(), tasks)
+        self.swarmctl(*said.split("`")[1].split()[1:])
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_app.1", "cat", "/replaced").text, "new")
+        self.assertEqual(self.deploy(file).stderr, "")
+
+
+@slow
+class ComposeHabitsWithAnOlderManager(LabCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.8.0")
+        super().setUpClass()
+
+    def test_deployments_go_on_as_before(self) -> None:
+        def deploy(file: dict) -> str:
+            words = "stack", "deploy", "--resolve-image=never", "-c", self.write("new.yml", file), self.name
+            return self.execute(self.current / "swarmctl", "-H", self.bed.socket(), *words).stderr
+
+        volumes = [SOCKET, f"{self.write('app.conf', 'old')}:/app.conf:ro"]
+        self.deploy(stack(volumes=volumes))
+        self.assertEqual(deploy(stack(volumes=volumes)), "")
+        self.assertIn("exists with another value of attachable", deploy(stack(True, volumes=volumes)))
