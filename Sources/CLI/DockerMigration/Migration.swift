@@ -150,7 +150,7 @@ struct Migration {
             let target = MigrationHelpers(engine: try here.engine(volume.place.here))
             try await target.createAnew(volume.name, labels: volume.labels, owner: journal.id)
             let bytes = try await MigrationHelpers(engine: try docker.engine(volume.place.docker))
-                .copy(volume.dockerName, to: target, as: volume.name, expecting: volume.bytes)
+                .copy(volume.dockerName, to: target, as: volume.name, isLocal: isOfCompose, expecting: volume.bytes)
             Console.line(
                 "Copied volume \(volume.name) to \(sides.here.hostname(volume.place.here)) (\(Humanize.size(bytes)))")
         }
@@ -241,7 +241,7 @@ struct Migration {
                     MigrationHelpers(engine: try docker.engine(volume.place.docker)), journal.asideName(of: volume)
                 )
                 try await node.createAnew(name, labels: [:], owner: journal.id)
-                _ = try await node.copy(volume.dockerName, to: node, as: name)
+                _ = try await node.copy(volume.dockerName, to: node, as: name, isLocal: isOfCompose)
                 Console.line(
                     "Kept Docker's former data on \(sides.docker.hostname(volume.place.docker)) as volume \(name)")
             }
@@ -256,7 +256,7 @@ struct Migration {
             let target = MigrationHelpers(engine: try docker.engine(volume.place.docker))
             try await target.empty(volume.dockerName, image: images[volume.place.docker] ?? "", within: wait.limit)
             let bytes = try await MigrationHelpers(engine: try here.engine(volume.place.here))
-                .copy(volume.name, to: target, as: volume.dockerName)
+                .copy(volume.name, to: target, as: volume.dockerName, isLocal: isOfCompose)
             Console.line(
                 "Copied volume \(volume.dockerName) to Docker on \(sides.docker.hostname(volume.place.docker)) (\(Humanize.size(bytes)))"
             )

@@ -120,24 +120,30 @@ struct MigrationHelpers {
 
     /// Streams a volume into an empty one, with the owner and mode of its root folder.
     ///
-    /// - Returns: the archive's size in bytes.
-    func copy(_ volume: String, to other: MigrationHelpers, as name: String, expecting size: Int64? = nil) async throws
-        -> Int64
+    /// - Parameter isLocal: whether both daemons are on this machine.
+    /// - Returns: the size in bytes.
+    func copy(
+        _ volume: String, to other: MigrationHelpers, as name: String, isLocal: Bool, expecting size: Int64? = nil
+    )
+        async throws -> Int64
     {
+        @Sendable func report(_ bytes: Int64) {
+            let total = size.map { " of " + Humanize.size(max($0, bytes)) } ?? ""
+            Console.error("Copying volume \(volume): \(Humanize.size(bytes))\(total)")
+        }
         try await require(volume)
+        if isLocal, let folders = try await FolderCopy(volume, at: engine, to: name, at: other.engine) {
+            return try await folders.run(report: report)
+        }
         try await addEmptyImage()
         try await other.addEmptyImage()
         let source = try await create(image: Self.emptyImageName, command: ["none"], volume: volume)
         let target = try await other.create(image: Self.emptyImageName, command: ["none"], volume: name)
         let archive = try await engine.stream("GET", ["containers", source, "archive"], [("path", Self.mountPoint)])
-        let survey = ArchiveSurvey()
-        let checked = archive.map { piece in
-            if let bytes = try survey.add(piece) {
-                let total = size.map { " of " + Humanize.size(max($0, bytes)) } ?? ""
-                Console.error("Copying volume \(volume): \(Humanize.size(bytes))\(total)")
-            }
-            return piece
-        }
+        let survey = ArchiveSurvey(archive)
+        // Docker locks the container until its archive is read or abandoned.
+        defer { survey.close() }
+        let checked = AsyncThrowingStream { try await survey.next(report: report) }
         let answer = try await other.engine.stream(
             "PUT", ["containers", target, "archive"], [("path", "/")], headers: [("Content-Type", "application/x-tar")],
             body: .stream(checked, length: .unknown))
@@ -204,19 +210,32 @@ struct MigrationHelpers {
     }
 }
 
-/// Follows a tar archive that passes through, to tell whether it was complete.
+/// Passes a tar archive on, and tells whether it was complete.
 private final class ArchiveSurvey: Sendable {
+    /// Only one task reads at a time. Releasing the iterator ends its request.
+    private final class Source: @unchecked Sendable {
+        var pieces: HTTPClientResponse.Body.AsyncIterator
+        init(_ body: HTTPClientResponse.Body) { pieces = body.makeAsyncIterator() }
+    }
+
+    private let source: Mutex<Source?>
     private let state = Mutex((reader: TarReader(), bytes: Int64(0), reportedAt: ContinuousClock.now))
 
-    /// - Returns: the bytes so far, if a line of progress is due.
-    func add(_ piece: ByteBuffer) throws -> Int64? {
+    init(_ body: HTTPClientResponse.Body) { source = Mutex(Source(body)) }
+
+    func close() { source.withLock { $0 = nil } }
+
+    /// - Parameter report: gets the bytes so far, at intervals.
+    func next(report: (Int64) -> Void) async throws -> ByteBuffer? {
+        guard let piece = try await source.withLock({ $0 })?.pieces.next() else { return nil }
         try state.withLock { state in
             _ = try state.reader.add(piece)
             state.bytes += Int64(piece.readableBytes)
-            guard .now - state.reportedAt >= MigrationLimits.progressInterval else { return nil }
+            guard .now - state.reportedAt >= MigrationLimits.progressInterval else { return }
             state.reportedAt = .now
-            return state.bytes
+            report(state.bytes)
         }
+        return piece
     }
 
     var completeBytes: Int64? { state.withLock { $0.reader.isComplete ? $0.bytes : nil } }
