@@ -61,7 +61,7 @@ class LateChecksAndKills(AppCase):
 
         deploy(1)
         said = deploy(2)
-        self.assertIn(f"{self.app}.1 was killed after stop_grace_period (1s)", said)
+        self.assertIn(f"{self.app}.1 was killed after stop_grace_period (1 second)", said)
         self.assertEqual(said.count("stop_grace_period"), 1, said)
         self.assertIn("stop_grace_period", self.swarmctl("service", "ps", "--no-trunc", self.app).text)
         self.assertNotIn("stop_grace_period", deploy(2, replicas=2))
@@ -88,7 +88,8 @@ class StartSteps(AppCase):
     def test_steps_run_in_order_once_for_each_version(self) -> None:
         def deploy(version: int) -> None:
             steps = [
-                {"command": shell("chown 1000 /data; echo one $V $(id -u) >>/data/log; chmod 666 /data/*; echo said")},
+                {"command": shell("chown 1000 /data; echo one $V $(id -u) >>/data/log; chmod 666 /data/log; "
+                                  "cat /proc/self/uid_map")},
                 {"command": shell("echo $W $(id -u) $(pwd) $(wget -qO- peer) >>/data/log"), "user": "5",
                  "working_dir": "/etc", "environment": {"W": "two"}},
             ]
@@ -102,7 +103,9 @@ class StartSteps(AppCase):
         first = ["one 1 0", "two 5 /etc hello"]
         self.assertEqual(self.inside("cat", "/data/log").splitlines(), first)
         self.assertEqual(self.inside("stat", "-c%u", "/data/own"), "1000")
-        self.assertIn("said", self.swarmctl("service", "logs", self.app).output)
+        # The step has the task's user namespace.
+        said = self.swarmctl("service", "logs", "--raw", self.app).output
+        self.assertEqual(said.split(), self.inside("cat", "/proc/self/uid_map").split())
         (task,) = self.tasks(self.app)
         self.swarmctl("kill", task["Status"]["ContainerStatus"]["ContainerID"])
         self.becomes(lambda: self.ids() not in ([], [task["ID"]]), True)

@@ -38,10 +38,9 @@ extension TaskStatus {
     mutating func noteKill(afterGraceOf task: ClusterTask) {
         guard task.hasWritableData, state == .shutdown, quotedBytes == 0 else { return }
         if statedCause == nil { cause = .graceExpired }
-        let text =
-            "killed after stop_grace_period (\(task.spec.container.stopGracePeriod)), so it may not have saved its "
-            + "data. Raise that period, or set `init: true` if the program ignores its stop signal"
-        error = error.isEmpty ? text : "\(error); \(text)"
+        let period = task.spec.container.stopGracePeriod.inWords.lowercased()
+        error += "\(error.isEmpty ? "" : "; ")killed after stop_grace_period (\(period)), so it may not have saved its "
+        error += "data. Raise that period, or set `init: true` if the program ignores its stop signal"
     }
 }
 

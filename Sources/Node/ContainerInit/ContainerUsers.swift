@@ -48,15 +48,25 @@ final class ContainerUsers {
     {
         var owner: (pid: Int32, range: IDRange)?
         for case .ofProcess(let pid) in [sources.network, sources.process, sources.interProcess, sources.hostname] {
-            let map = try during("join process", "\(pid)") { () throws(Errno) in
-                try File.readText("/proc/\(pid)/uid_map")
-            }
+            let map = try during("join process", "\(pid)") { () throws(Errno) in try users(of: pid).map }
             guard let range = IDRange(map: map), range == (owner?.range ?? range) else {
                 throw LaunchFailure(userNamespace: "it joins a container that is in another one, or in the node's")
             }
             owner = (pid, range)
         }
         return owner
+    }
+
+    /// A container's user namespace and its map. Before its start, a container is only in the network that this owns.
+    private static func users(of pid: Int32) throws(Errno) -> (namespace: SharedDescriptor, map: String) {
+        let (map, own) = (try File.readText("/proc/\(pid)/uid_map"), try File.readText("/proc/self/uid_map"))
+        let link = try File.open("/proc/\(pid)/ns/" + (map == own ? "net" : "user"), O_RDONLY)
+        if map != own { return (SharedDescriptor(link), map) }
+        // NS_GET_USERNS and NS_GET_OWNER_UID of ioctl_ns(2). The helper has created it as the root of its range.
+        let users = SharedDescriptor(OwnedDescriptor(adopting: try checked(ioctl(link.number, UInt(0xb701), 0))))
+        var creator: uid_t = 0
+        try checked(ioctl(users.descriptor.number, UInt(0xb704), &creator))
+        return (users, "0 \(creator) \(IDRange.count)")
     }
 
     /// Each range is one byte of the file, which the kernel unlocks when its supervisor exits.
@@ -104,7 +114,8 @@ final class ContainerUsers {
             close(other)
             do throws(Errno) {
                 if let owner {
-                    try Namespaces.user.enter(try File.open("/proc/\(owner)/ns/user", O_RDONLY))
+                    let joined = try users(of: owner).namespace
+                    try Namespaces.user.enter(joined.descriptor)
                 } else {
                     // The kernel charges inotify watches and the like to the namespace's creator.
                     try CurrentProcess.become(

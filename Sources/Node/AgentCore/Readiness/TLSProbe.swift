@@ -9,7 +9,7 @@ public enum TLSProbe {
         let groups = words(10) + sized(sized(words(0x001d, 0x0017, 0x0018)))
         let signatures = words(13) + sized(sized(words(0x0403, 0x0503, 0x0804, 0x0807, 0x0401)))
         let versions = words(43) + sized([4, 3, 4, 3, 3])
-        let keyShares = words(51) + sized(sized([]))
+        let keyShares = words(51, 2, 0)
         // The version, random bytes and an empty session id; after the ciphers, no compression. The random bytes are
         // line ends, so that a server of plain HTTP refuses the message at once.
         let parts: [[UInt8]] = [

@@ -9,12 +9,8 @@ import Logging
 import Primitives
 import Synchronization
 
-/// A pre_start step that is ready to run, except for its network.
-struct StartStep: Sendable {
-    /// The task with the step's command and rights, and without mounts.
-    let task: ClusterTask
-    let configuration: ContainerConfiguration
-}
+/// A pre_start step that is ready to run, except for its network. The task has the step's command and rights.
+typealias StartStep = (task: ClusterTask, configuration: ContainerConfiguration)
 
 /// Compose's `pre_start`. The steps run when the task's container is created and connected, and the task that it replaces
 /// has exited. They borrow that container's mounts and network, so they need no claim, address or record of their own.
@@ -50,16 +46,14 @@ extension ContainerTasks {
                 ($0.mounts, $0.files, $0.isTransient) = (main.mounts, main.files, true)
                 $0.namespaces.network = main.namespaces.network
             }
-            planned.append(StartStep(task: own, configuration: configuration))
+            planned.append((own, configuration))
         }
         if !planned.isEmpty { pendingSteps.withLock { [planned] in $0[task.id] = planned } }
     }
 
     /// Starts the task's program. Its steps run first, unless they have completed for a task that it only repeats, or a
     /// task of the service uses its data.
-    func start(_ container: Container, afterStepsOf task: ClusterTask, isEnding: @Sendable () async -> Bool)
-        async throws
-    {
+    func start(_ container: Container, of task: ClusterTask, isEnding: @Sendable () async -> Bool) async throws {
         guard let steps = pendingSteps.withLock({ $0.removeValue(forKey: task.id) }) else {
             return try await container.start()
         }
@@ -88,10 +82,8 @@ extension ContainerTasks {
     }
 
     private func usesData(_ other: ClusterTask, of task: ClusterTask) -> Bool {
-        guard let running = container(of: other.id), running.startedAt != nil, running.process.isAlive else {
-            return false
-        }
-        return !task.spec.stores(sharedWith: asOnThisNode(other).spec).isEmpty
+        container(of: other.id).map { $0.startedAt != nil && $0.process.isAlive } == true
+            && !task.spec.stores(sharedWith: asOnThisNode(other).spec).isEmpty
     }
 
     private func run(_ step: StartStep, before main: Container, isEnding: @Sendable () async -> Bool) async throws {

@@ -286,7 +286,7 @@ public final class ContainerTasks: Sendable {
             }
             try await network.takePorts(for: id)
             if record.task.isOfCommand { try await awaitClient(of: record.task) }
-            try await start(container, afterStepsOf: record.task, isEnding: isEnding)
+            try await start(container, of: record.task, isEnding: isEnding)
             tell(record.task, .started(container.startedAt))
             forwardLog(of: record)
             try await runStartHooks(of: record.task, in: container)

@@ -103,6 +103,6 @@ import Testing
         let status = try #require(ended)
         let isNamed = hasData && outlastsGrace
         #expect(status.state == .shutdown && status.cause == (isNamed ? .graceExpired : nil))
-        #expect(status.error.hasPrefix("killed after stop_grace_period (10s)") == isNamed)
+        #expect(status.error.hasPrefix("killed after stop_grace_period (10 seconds)") == isNamed)
     }
 }
