@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from functools import partial
 
 from harness import IMAGE, PYTHON, LabCase
 from test_egress import DATABASE, SECRETS, GuardCase
@@ -118,6 +119,10 @@ class Forwarding(GuardCase):
         self.assertEqual(self.ask("behind", "198.51.100.7:90", DATABASE), "open refused")
         self.assertEqual(self.ask("public", "198.51.100.7:90", "twin:90", DATABASE), "open open silent")
         self.assertEqual(self.ask("most", DATABASE, secret), "open silent")
+        ports = [self.published(), {"target": 90, "published": self.port + 1000, "protocol": "udp"}]
+        self.deploy({"services": {"db": self.service(ports=ports)}}, stack="guarded")
+        places = (f"{self.bed.address('n1')}:{port}" for port in (self.port, f"{self.port + 1000}/udp"))
+        self.becomes(partial(self.ask, "twin", *places), "refused open")
 
     def test_an_internal_network_stays_closed(self) -> None:
         self.routed("10.88.2", {"router": None}, {"inside": ("router", None)}, internal=True)
