@@ -95,6 +95,10 @@ basic-test-deps: deps ## Install what `make test` needs in addition; starts no s
 .PHONY: test-deps
 test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QEMU; starts no service.
 	@deploy/build/install.sh "for the tests of clusters" $(TEST_DEPS) $(CGROUP2_DEPS)
+	@# Its packages would start Docker at this machine's next boot.
+	@PATH=$$PATH:/usr/sbin; command -v dockerd >/dev/null || ! command -v apt-get >/dev/null || { \
+	    units="docker.service docker.socket $$(command -v containerd >/dev/null || echo containerd.service)"; \
+	    deploy/build/install.sh "to migrate from Compose" docker.io && systemctl --root=/ --quiet disable $$units; }
 	@[ "$$(uname -m)" != x86_64 ] || Tests/machines/cgroup2/cgroup2.sh fetch
 	@Tests/peers/databases/fetch.py || echo "without the real databases, their tests are skipped" >&2
 
@@ -246,6 +250,10 @@ test-inside: test-deps bench-deps build ## Compare what a program sees in a stac
 .PHONY: test-migration
 test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
 	@Tests/peers/migration/migration.py $(RELEASE)
+
+.PHONY: test-compose
+test-compose: test-deps build ## Turn Compose's projects into stacks and back, also with kills and reboots; or only the tests T.
+	@Tests/peers/migration/compose.py $(RELEASE) $(T)
 
 .PHONY: test-follow
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.

@@ -79,6 +79,7 @@ def all_pieces(root: Path) -> list[Piece]:
     arm64 = "make --no-print-directory package ARCH=arm64 && Tests/machines/ssh/arm64-disk.sh"
     # A folder of its own spares the cluster of `make demo`.
     demo = f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh"
+    compose = f"Tests/peers/migration/compose.py {PROGRAMS}"
     basic = "Tests/harness/runners/test.sh basic"
     return [
         *tests(),
@@ -90,6 +91,9 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("oracle", f"Tests/peers/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
         Piece("migration", f"Tests/peers/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
         Piece("inside", f"Tests/peers/inside/inside.py {PROGRAMS}", 240, ("bench-deps",)),
+        Piece("compose", f"{compose} Shop OwnDaemon Kinds Obstacles Failures Speed Guide", 900),
+        Piece("compose/kills", f"{compose} Interruptions.test_kills", 700),
+        Piece("compose/reboots", f"{compose} Interruptions.test_reboots", 800),
         Piece("docker-py", f"Tests/peers/docker-py/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("peers", f"Tests/scenarios/run.py {PROGRAMS} --folder Tests/peers/tools", 240, ("peers-deps",)),
         Piece("lexicon", "Tests/peers/lexicon/hook.py", 60, ("client-deps",)),

@@ -131,8 +131,8 @@ lab_tests() { # lab_tests PROGRAMS BUDGET_SECONDS OPTION...: the options choose 
     Tests/scenarios/run.py "$1" --list "${@:3}" >"$work/scenarios" 2>"$work/list.log" || fail list
     if [ "$runs" != basic ]; then
         $here/old-releases.py --missing
-        # These two make their own clusters.
-        printf '%s\n' "Matrix 450" "Machines 280" >>"$work/scenarios"
+        # These make their own clusters.
+        printf '%s\n' "Matrix 450" "Machines 280" "Compose 100" >>"$work/scenarios"
     fi
     # Those with the largest budget start first.
     sort -k 2,2nr -k 1,1 "$work/scenarios" | sed -n "$share~${shares}p" >"$work/suites"

@@ -8,7 +8,6 @@ shop    the shop under orders; needs the images that Tests/scenarios/shop/shop.s
 Needs root, docker.io and busybox-static. Docker's services use no virtual IPs and no routing mesh, which need IPVS.
 """
 import contextlib
-import http.client
 import json
 import os
 import random
@@ -17,10 +16,10 @@ import shutil
 import signal
 import subprocess
 import sys
-import threading
 import time
 
 from machines import expect, run, two_machines, wait, workspace
+from visitors import Orders, request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SHOP = os.path.join(HERE, "../../../.build/shop")
@@ -240,38 +239,6 @@ def other_modes(machines):
     first.docker("stack", "rm", "modes")
 
 
-def request(address, port, method, path, body=None):
-    """Returns the status, or None without an answer."""
-    connection = http.client.HTTPConnection(address, port, timeout=5)
-    try:
-        connection.request(method, path, body, {"Content-Type": "application/x-www-form-urlencoded"})
-        return connection.getresponse().status
-    except (OSError, http.client.HTTPException):
-        return None
-    finally:
-        connection.close()
-
-
-class Orders(threading.Thread):
-    """Orders five times a second, and notes when each order was acknowledged."""
-
-    def __init__(self, address):
-        super().__init__(daemon=True)
-        self.address, self.acknowledged, self.is_over = address, [], False
-
-    def run(self):
-        number = 0
-        while not self.is_over:
-            number += 1
-            if request(self.address, 8080, "POST", "/order", f"item=tea{number}") == 201:
-                self.acknowledged.append((f"tea{number}", time.monotonic()))
-            time.sleep(0.2)
-
-    def await_more(self):
-        count = len(self.acknowledged)
-        wait("the shop takes orders", lambda: len(self.acknowledged) >= count + 10)
-
-
 def deploy_shop(machine):
     """Docker's client does not read the shop's file, so swarmctl renders it, and a second file adapts it."""
     text = run("swarmctl", "stack", "config", "-c", "compose.yml", cwd=f"{SHOP}/source").decode()
@@ -302,12 +269,12 @@ def shop(machine):
         first = len(orders.acknowledged) - 1
         migrate(OPTION[side], "shop")
         orders.await_more()
-        items, times = zip(*orders.acknowledged, strict=True)
+        items = [item for item, _ in orders.acknowledged]
         (database,) = machine.containers(side, "shop_db")
         rows = machine.client(side, "exec", database.decode(), "psql", "-U", "shop", "-Atc", "select item from orders")
         expect(set(items) - set(rows.decode().split()), set(), "lost orders")
         expect(machine.containers(OTHER[side], "shop_db"), [], "the database on the other side")
-        away = max(later - earlier for earlier, later in zip(times[first:], times[first + 1:], strict=False))
+        away = orders.longest_gap(first)
         print(f"{OPTION[side]}: the shop was away for {away:.1f} s, and has all {len(items)} orders", flush=True)
     orders.is_over = True
 
