@@ -33,7 +33,7 @@ OURS = "docker -H unix:///run/swarm/swarm.sock"
 class Shop(ShopCase):
     def test_there_and_back(self):
         plan = self.migrate()
-        for text in ("shop", "proxy", "shop_stock", "shop_receipts", "downtime"):
+        for text in ("shop", "proxy", "shop_stock", "shop_receipts", "Downtime"):
             self.assertIn(text, plan)
         self.refused("shop", "proxy", "edge")
         first = len(self.orders.acknowledged) - 1
@@ -382,7 +382,7 @@ class Speed(ComposeCase):
         start = time.monotonic()
         self.sh(f"cp -a {folder} copy; sync")
         plain = time.monotonic() - start
-        estimate = re.search(r".*downtime.*", self.migrate("site"))[0].strip()
+        estimate = re.search(r"Downtime:\s+(.*)", self.migrate("site"))[1]
         lines = self.timed("--take-over site")
         stop, start = (next(when for line, when in lines if line.startswith(step)) for step in ("Stopping", "Starting"))
         sums = "sh -c 'cd /data; cat large small/* | md5sum'"

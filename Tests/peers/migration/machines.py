@@ -3,8 +3,10 @@ import contextlib
 import os
 import shutil
 import signal
+import socketserver
 import subprocess
 import tempfile
+import threading
 import time
 import uuid
 
@@ -14,10 +16,13 @@ PREFIX = "10.66.77"
 BOOT = """
 hostname "$1" && mount --make-rprivate / && mount --bind "$2/run" /run && ip link set lo up || exit
 mount --bind /run/boot_id /proc/sys/kernel/random/boot_id || exit
+echo "nameserver $4" >/run/resolv.conf && mount --bind /run/resolv.conf /etc/resolv.conf || exit
 if [ -d /etc/docker ]; then mount -t tmpfs tmpfs /etc/docker; fi
 until ip link show eth0 >/dev/null 2>&1; do sleep 0.1; done
 ip address add "$3/24" dev eth0 && ip link set eth0 up && ip route add default via "$4" || exit
 DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 dockerd --data-root "$2/docker" --cgroup-parent "$5/docker" &
+# Docker was installed first. At later boots, both start together.
+until [ -d "$2/swarm" ] || ip link show docker0 up 2>/dev/null | grep -q docker0; do sleep 0.1; done
 swarmd --state "$2/swarm" --cgroup-parent "$5/swarm" &
 wait
 """
@@ -135,12 +140,22 @@ def workspace(programs, in_memory=True):
         run("rm", "-rf", "--one-file-system", folder)
 
 
+class NoSuchName(socketserver.BaseRequestHandler):
+    """The machines' name server. Like a real one, it says at once that a container's name is not on the internet."""
+
+    def handle(self):
+        query, server = self.request
+        server.sendto(query[:2] + b"\x81\x83" + query[4:], self.client_address)
+
+
 @contextlib.contextmanager
 def running_machines(folder, count):
     """Yields machines on one network, which are in no swarm. Call it in namespaces of its own."""
     run("ip", "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
     run("ip", "address", "add", f"{PREFIX}.254/24", "dev", "lan")
     machines = [Machine(number, folder) for number in range(1, count + 1)]
+    names = socketserver.UDPServer((f"{PREFIX}.254", 53), NoSuchName)
+    threading.Thread(target=names.serve_forever, daemon=True).start()
     try:
         for machine in machines:
             machine.start()
@@ -153,6 +168,8 @@ def running_machines(folder, count):
     finally:
         for machine in machines:
             machine.stop()
+        names.shutdown()
+        names.server_close()
         run("ip", "link", "delete", "lan")
 
 
