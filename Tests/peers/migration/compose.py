@@ -201,7 +201,8 @@ class Kinds(ComposeCase):
             "healthcheck": {"test": ["CMD", "true"], "interval": "1s"}, "volumes": ["/etc/passwd:/host/passwd:ro"],
         }
         self.up("site", {"web": web}, secrets={"key": {"file": "key.txt"}}, configs={"site": {"file": "site.conf"}})
-        script = """id; pwd; hostname; echo "$EMPTY ${UNSET-unset} $NUMBER $LINES"; touch /cache/file
+        script = """id; pwd; hostname; echo "$EMPTY ${UNSET-unset} $NUMBER $LINES"
+            grep -c " /cache " /proc/mounts
             cat /run/secrets/key /etc/site.conf; grep -o 192.0.2.7 /etc/hosts; ls /dev/sink /host"""
         self.there_and_back("site", {"web.1": script})
 
@@ -228,7 +229,8 @@ class Kinds(ComposeCase):
             "disk": {"driver_opts": {"type": "none", "o": "bind", "device": f"{self.home}/site/disk"}},
         }
         mounts = [f"{name}:/v/{name}" for name in volumes] + ["${PWD}/here:/v/here", "./folder/:/v/folder"]
-        self.up("site", {"web": {"volumes": mounts}, "reader": {"volumes_from": ["web:ro"]}}, volumes=volumes)
+        services = {"web": {"volumes": mounts}, "reader": {"volumes": [f"{mount}:ro" for mount in mounts]}}
+        self.up("site", services, volumes=volumes)
         self.sh("""docker exec site-web-1 sh -ec 'cd /v; for v in named outer disk here folder; do echo $v >$v/file
             done; chown 70:71 empty named/file; chmod 1770 empty; ln -s file named/link; ln named/file named/hard'""")
         script = "cd /v; cat */file; stat -c '%N %a %u:%g' empty; stat -c '%N %a %u:%g %h' */*"
@@ -312,6 +314,10 @@ class Obstacles(ComposeCase):
             self.refused("site", setting)
         self.deploy_unchanged(self.migrate("--take-over --force site"), "site")
 
+    def test_mounts_of_an_unsupported_key(self):
+        self.up("site", {"web": {"volumes": ["/data"]}, "reader": {"volumes_from": ["web"]}})
+        self.refused("site", "site-reader-1")
+
     def test_files_out_of_reach(self):
         self.write("site/.env", "TOKEN=of-the-console\n")
         self.up("site", {"web": {"environment": {"API_TOKEN": "${TOKEN}"}}})
@@ -341,10 +347,10 @@ class Failures(ComposeCase):
         """The container writes more at its stop than the plan has seen, and than fits here."""
         script = "trap 'head -c 60000000 /dev/urandom >/data/dump; exit' TERM; sleep 1000000 & wait"
         self.up("site", {"web": {"command": ["sh", "-c", script], "volumes": ["data:/data"]}}, volumes={"data": {}})
-        self.sh("swarmctl volume create probe; folder=$(swarmctl volume inspect -f '{{.Mountpoint}}' probe); "
-                "swarmctl volume rm probe; mount -t tmpfs -o size=50m tmpfs ${folder%/probe*}")
+        self.sh("mkdir small; mount -t tmpfs -o size=50m tmpfs small; cp -a swarm/volumes/. small; "
+                "mount --bind small swarm/volumes", self.machine.folder)
         before = self.containers()
-        self.assertRegex(self.migrate("--take-over site", status=1), r"(?s)Stopping.*runs on Docker")
+        self.assertRegex(self.migrate("--take-over site", status=1), r"(?si)Stopping.*runs on Docker.*no space")
         self.assertEqual((self.containers(), self.services()), (before, {}))
         self.assertEqual(self.ask("docker exec site-web-1 stat -c %s /data/dump"), ["60000000"])
         self.assertEqual(self.ask("swarmctl volume ls -q; swarmctl config ls -q"), [])
@@ -419,7 +425,7 @@ class Guide(ComposeCase):
     def test_everyday_commands(self):
         self.sh("swarmctl init; swarmctl migrate compose --take-over shop; docker save box:1 | swarmctl image load")
         # The row of `pull` would ask a registry.
-        commands = re.findall(r"^\| `(?!pull).* \| `([^`]*)` \|$", (ROOT / self.PAGE).read_text(), re.MULTILINE)
+        commands = re.findall(r"^\| `(?!pull|docker).* \| `([^`]*)` \|$", (ROOT / self.PAGE).read_text(), re.MULTILINE)
         self.assertEqual(commands[-1], "stack rm shop")
         for command in commands:
             self.sh(f"swarmctl {command}", "guide/shop")
