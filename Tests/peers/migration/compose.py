@@ -24,7 +24,7 @@ from machines import wait
 
 # The beginnings of the lines that a move prints, in their order.
 STEPS = {
-    "swarmd": ("Copied image", "Stopping", "Copied volume", "Starting"),
+    "swarmd": ("Stopping", "Copied volume", "Starting"),
     "docker": ("Kept Docker's former data", "Stopping", "Copied volume", "Starting"),
 }
 OURS = "docker -H unix:///run/swarm/swarm.sock"
@@ -106,10 +106,6 @@ class Interruptions(ShopCase):
         self.assertEqual(starts, sorted(starts))
         return {step: after - start for step, start, after in zip(STEPS[goal], starts, [*starts[1:], end], strict=True)}
 
-    def start_afresh(self):
-        self.remove_returned_volumes()
-        self.sh("for image in $(swarmctl image ls -q | sort -u); do swarmctl image rm -f $image; done")
-
     def await_restarted_tasks(self):
         """Docker has started its containers before it answers, but swarmd starts its tasks afterwards."""
         wait("the cluster has a leader", lambda: "Leader" in self.host.sh("swarmctl node ls", status=None))
@@ -140,10 +136,15 @@ class Interruptions(ShopCase):
 
     def interrupt_each_step(self, reboots):
         chance = random.Random(int(os.environ.get("SEED", "1")))
+        # Only the first take-over copies images.
+        self.interrupt("swarmd", "Copied image", chance.random() / 4, reboots)
+        self.settle("docker")
         durations = {goal: self.durations(goal) for goal in ("swarmd", "docker")}
-        self.start_afresh()
+        self.remove_returned_volumes()
         side = "docker"
-        for index, goal, is_undone in itertools.product(range(len(STEPS["swarmd"])), STEPS, (True, False)):
+        for index, goal, is_undone in itertools.product(range(len(STEPS["docker"])), STEPS, (True, False)):
+            if index >= len(STEPS[goal]):
+                continue
             if side == goal:
                 self.settle(OTHER[goal])
             step = STEPS[goal][index]
@@ -155,7 +156,7 @@ class Interruptions(ShopCase):
     def settle(self, side):
         self.move(side)
         if side == "docker":
-            self.start_afresh()
+            self.remove_returned_volumes()
 
     def test_kills(self):
         self.interrupt_each_step(reboots=False)
@@ -375,6 +376,33 @@ class Failures(ComposeCase):
                 wait("the starts here are kept", lambda: len(self.ask("docker exec site-web-1 cat /data/starts")) > 2)
                 self.sh("swarmctl volume rm site_data")
         self.assertEqual(self.services(), {"site_web": "1/1"})
+
+    def test_return_during_a_slow_stop(self):
+        """Docker goes on with a stop whose client is gone, so the return has to wait for its end."""
+        script = "echo start >>/log/events; trap 'echo term >>/log/events; sleep 8; exit' TERM; sleep 1000000 & wait"
+        web = {"command": ["sh", "-c", script], "volumes": ["./log:/log"], "stop_grace_period": "1m"}
+        self.up("site", {"web": web})
+        before, events = self.containers(), self.home / "site/log/events"
+        with self.migrating("--take-over site"):
+            wait("the stop has begun", lambda: events.exists() and "term" in events.read_text())
+        self.migrate("--back site")
+        self.assertEqual(events.read_text().split()[-1], "start")
+        self.assertEqual(self.containers(), before)
+
+    def test_compose_up_from_habit(self):
+        """Compose replaces the container, and gives the new one its restart policy."""
+        self.up("site", {"web": {"volumes": ["data:/data"]}}, volumes={"data": {}})
+        self.migrate("--take-over site")
+        self.sh("swarmctl exec site_web.1 touch /data/newer; docker compose up -d --force-recreate", "site")
+        self.assertIn("--take-over site", self.migrate(status=1))
+        self.assertIn("--force", self.migrate("--back site", status=1))
+        self.migrate("--take-over site")
+        self.migrate()
+        self.machine.reboot()
+        self.assertEqual(self.ask("docker ps -q"), [])
+        wait("the task has its data", lambda: self.host.sh("swarmctl exec site_web.1 ls /data", status=None) == "newer")
+        self.migrate("--back --force site")
+        self.assertEqual(self.ask("docker exec site-web-1 ls /data"), ["newer"])
 
 
 class Speed(ComposeCase):
