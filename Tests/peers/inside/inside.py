@@ -61,7 +61,7 @@ def observe(host, start, stop, client, label):
 
 
 def give_name_files(folder):
-    """Makes the machine's resolver and host names independent of the host's. No server is at that address."""
+    """Makes the machine's resolver and host names independent of the host's."""
     for name, text in {"resolv.conf": f"nameserver {PREFIX}.254\nsearch lan.test\noptions edns0\n",
                        "hosts": "127.0.0.1 localhost\n::1 localhost\n127.0.1.1 m1\n192.0.2.9 printer\n"}.items():
         Path(folder, name).write_text(text)

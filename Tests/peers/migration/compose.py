@@ -478,7 +478,7 @@ def main():
             pass
         return os.waitstatus_to_exitcode(ended[1])
     ComposeCase.programs, loader, module = options.programs, unittest.defaultTestLoader, sys.modules[__name__]
-    names = QUICK if options.names == ["quick"] else options.names
+    names = [test for name in options.names for test in (QUICK if name == "quick" else [name])]
     outcomes = []
     for test in flattened(loader.loadTestsFromNames(names, module) if names else loader.loadTestsFromModule(module)):
         log = ROOT / f".build/compose-migration/{test.id().partition('.')[2]}.log"

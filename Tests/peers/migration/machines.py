@@ -16,7 +16,8 @@ PREFIX = "10.66.77"
 BOOT = """
 hostname "$1" && mount --make-rprivate / && mount --bind "$2/run" /run && ip link set lo up || exit
 mount --bind /run/boot_id /proc/sys/kernel/random/boot_id || exit
-echo "nameserver $4" >/run/resolv.conf && mount --bind /run/resolv.conf /etc/resolv.conf || exit
+echo "nameserver $4" >/run/resolv.conf
+grep -qxFf /run/resolv.conf /etc/resolv.conf || mount --bind /run/resolv.conf /etc/resolv.conf || exit
 if [ -d /etc/docker ]; then mount -t tmpfs tmpfs /etc/docker; fi
 until ip link show eth0 >/dev/null 2>&1; do sleep 0.1; done
 ip address add "$3/24" dev eth0 && ip link set eth0 up && ip route add default via "$4" || exit
