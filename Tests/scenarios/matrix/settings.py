@@ -78,7 +78,7 @@ PROCESS = [
             probe=("cat /scratch/hook", "hooked 5 /etc"), at_start=False, modes=SERVICES, needs="tmpfs",
             second={"hooked": "caught"}),
     Setting("start-step", "ContainerSpec.start_steps ContainerHook.image",
-            {"pre_start": [{"command": ["sh", "-c", "echo $$WORD $$(id -u) $$(pwd) >/data/step"], "user": "5",
+            {"pre_start": [{"command": ["sh", "-c", "echo $$WORD $$(id -g) $$(pwd) >/data/step"], "user": "0:5",
                             "environment": {"WORD": "stepped"}, "working_dir": "/etc", "image": "box:2"}]},
             probe=("cat /data/step", "stepped 5 /etc"), modes=(Mode.SINGLE,), needs="volume", traits=Trait.ONE_TASK,
             excludes="canary autoscale rollback-config", second={"stepped": "walked"}),
