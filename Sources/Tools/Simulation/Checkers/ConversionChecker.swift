@@ -12,7 +12,7 @@ struct ConversionChecker {
     static let startPeriod = Duration.seconds(40)
     static let databaseImage = "postgres"
     /// The seeds in which the health checks of stores have no start period.
-    static let lateCheckSeeds: Range<UInt64> = 9_000_000..<10_000_000
+    static let lateCheckSeeds: Range<UInt64> = 9_000_000..<9_100_000
 
     /// By the names of services: the oldest release that reads the data, and the newest one that has prepared it.
     private var data: [String: (oldest: UInt64, newest: UInt64)] = [:]
