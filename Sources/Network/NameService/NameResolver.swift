@@ -237,7 +237,7 @@ public struct NameResolver: Sendable {
         guard !reachable.isEmpty else {
             return [outcome(nil, of: query, client, code: DNSCode.nameError)]
         }
-        if !client.isStream, let answer = late.answer(to: message.dropFirst(2), now: now) {
+        if !client.isStream, let answer = late.answer(to: message.dropFirst(2), now: now), !isInDoubt(answer, query) {
             return [outcome(answer.numbered(query.id), of: query, client)]
         }
         guard pending.count < NameLimits.pendingPerContainer else { return [refusal(of: query, client)] }
@@ -315,8 +315,29 @@ public struct NameResolver: Sendable {
             return closing + askNext(key, now: now, using: &random)
         }
         let reply = waiting.reply(to: answer)
+        if now < waiting.end, waiting.emptyReply == nil, let reply, isInDoubt(reply, waiting.query) {
+            waiting.takeOtherType(after: reply)
+            pending[key] = waiting
+            return closing + askNext(key, now: now, using: &random)
+        }
         let code = waiting.code ?? DNSCode.serverFailure
         return closing + [outcome(reply, of: waiting.query, waiting.client, code: code)]
+    }
+
+    /// Whether the reply leaves open who has a name of Compose. Some routers send no records for any unknown single
+    /// label, and so does every server for a machine that has only the other type of address.
+    private func isInDoubt(_ reply: [UInt8], _ query: DNSQuery) -> Bool {
+        reply[3] & 0x0f == DNSCode.noError && !reply.hasRecords && [DNSCode.a, DNSCode.ipv6].contains(query.type)
+            && composeAddresses(for: query) != nil
+    }
+
+    private func composeAddresses(for query: DNSQuery) -> ([IPv4Address], NameTable)? {
+        for stack in [stack, nil] where query.isInternet {
+            for table in tables ?? [] {
+                if let found = table.addresses(ofComposeName: query.name, in: stack) { return (found, table) }
+            }
+        }
+        return nil
     }
 
     /// Ends a forwarded query. Compose's name of a container counts only if no upstream knows it, because a machine of
@@ -325,8 +346,7 @@ public struct NameResolver: Sendable {
         _ reply: [UInt8]?, of query: DNSQuery, _ client: NameClient, code: UInt8 = DNSCode.serverFailure
     ) -> NameDirective {
         if let reply, reply[3] & 0x0f == DNSCode.noError { return .answer(reply, to: client) }
-        for table in tables ?? [] where query.isInternet {
-            guard let addresses = table.addresses(ofComposeName: query.name) else { continue }
+        if let (addresses, table) = composeAddresses(for: query) {
             let maximum = client.isStream ? NameLimits.greatestMessageBytes : query.datagramBytes
             let own = answer(query, with: addresses, of: table, maximumBytes: maximum)
             return .answer(own.bytes(number: query.id), to: client)

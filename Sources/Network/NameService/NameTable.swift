@@ -282,7 +282,7 @@ public struct NameTable: Hashable, Sendable {
 
     /// The addresses of `STACK-SERVICE-SLOT`, as Compose names a container. An only replica has its service's virtual
     /// IPs, which outlast its tasks.
-    func addresses(ofComposeName name: String) -> [IPv4Address]? {
+    func addresses(ofComposeName name: String, in only: String?) -> [IPv4Address]? {
         let bare = name.hasSuffix(suffix) ? name.dropLast(suffix.count) : name[...]
         var parts = bare.split(separator: "-", omittingEmptySubsequences: false)
         guard parts.count > 2, let slot = UInt(parts.removeLast()) else { return nil }
@@ -290,7 +290,7 @@ public struct NameTable: Hashable, Sendable {
         for cut in 1..<parts.count {
             let stack = parts[..<cut].joined(separator: "-")
             let service = stack + "_" + parts[cut...].joined(separator: "-")
-            guard let shared = destination(of: service, in: stack)?.addresses else { continue }
+            guard only ?? stack == stack, let shared = destination(of: service, in: stack)?.addresses else { continue }
             if slot == 1, !shared.isEmpty, keepsOrder(of: shared) { return shared }
             let prefix = "\(service).\(slot)."
             let tasks = (answers[.container] ?? [:]).compactMap { $0.hasPrefix(prefix) ? $1.stacks[stack] : nil }

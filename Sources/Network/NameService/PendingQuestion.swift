@@ -41,6 +41,8 @@ struct PendingQuestion: Sendable {
     let end: Instant
     /// The response code of the last upstream that returned a server error.
     var code: UInt8?
+    /// The client's response without records, while the other type of address is being queried.
+    private(set) var emptyReply: [UInt8]?
 
     /// - Parameter search: domains to try if no upstream knows the name.
     init(
@@ -76,7 +78,7 @@ struct PendingQuestion: Sendable {
         }
         guard let (name, end) = DNSName.read(message, at: 12), name == self.name else { return false }
         // The type and class must match too.
-        return message[end...].starts(with: query.question.suffix(4))
+        return message[end...].starts(with: words.suffix(rest.count).prefix(4))
     }
 
     // MARK: The search list
@@ -105,8 +107,15 @@ struct PendingQuestion: Sendable {
         return false
     }
 
+    /// Goes on with AAAA in place of A, or the reverse, to learn whether the name has any address.
+    mutating func takeOtherType(after reply: [UInt8]) {
+        words[words.count - rest.count + 1] = UInt8(query.type == DNSCode.a ? DNSCode.ipv6 : DNSCode.a)
+        (emptyReply, others, code, domains, exchanges) = (reply, upstreams, nil, [], [:])
+    }
+
     /// The response for the client, or nil if it is to get an error with ``code``.
     mutating func reply(to answer: [UInt8]?) -> [UInt8]? {
+        if let emptyReply { return answer?.hasRecords == true ? emptyReply : nil }
         guard let first else { return answer?.numbered(query.id) }
         guard let answer else { return nil }
         if answer[3] & 0x0f == DNSCode.noError {
@@ -144,6 +153,9 @@ struct LateAnswers: Sendable {
 }
 
 extension [UInt8] {
+    /// Whether the response has records, or is cut before them.
+    var hasRecords: Bool { self[2] & 0x02 != 0 || self[6] != 0 || self[7] != 0 }
+
     /// The same message with another DNS id.
     func numbered(_ number: UInt16) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 0xff)] + dropFirst(2) }
 }

@@ -28,10 +28,10 @@ import Testing
     /// upstream was asked for, and the final answer to the client.
     private func lookUp(
         _ name: String, type: UInt8 = 1, hasOptions: Bool = false, search: [String], in tables: [NameTable] = [],
-        _ known: (String) -> Reply?
+        stack: String = "", _ known: (String) -> Reply?
     ) throws -> (asked: [String], answer: [UInt8]) {
         var random = SeededRandom(seed: 1)
-        var resolver = NameResolver(tables: tables, upstreams: ["192.0.2.1"], search: search)
+        var resolver = NameResolver(tables: tables, upstreams: ["192.0.2.1"], stack: stack, search: search)
         var now = Self.start
         var asked: [String] = []
         let message = Self.query(name, type: type, hasOptions: hasOptions)
@@ -148,6 +148,53 @@ import Testing
             $0 == known ? Reply(count: 1, records: record) : Reply(code: 3)
         }
         #expect(Array(found.answer.suffix(4)) == [192, 0, 2, 9])
+    }
+
+    /// The upstream has no records, except one of the type `known`.
+    @Test(arguments: [1, 28] as [UInt8], [nil, 1, 28] as [UInt8?])
+    func `A reply without records hides a name of Compose only if it has the other address`(type: UInt8, known: UInt8?)
+        throws
+    {
+        var random = SeededRandom(seed: 1)
+        let entry = NameTable.Entry(
+            address: IPv4Address(10, 0, 0, 5), service: "shop_db", task: "shop_db.1.x", aliases: [], isServing: true,
+            ownNames: ["h"], stack: "shop")
+        let subnet = DualSubnet(try #require(IPv4Network("10.0.0.0/16")), try #require(IPv6Network("fd00:1::/64")))
+        let table = NameTable([entry], dualSubnet: subnet)
+        var resolver = NameResolver(tables: [table], upstreams: ["192.0.2.1"])
+        var directives = resolver.onQuery(
+            Self.query("shop-db-1", type: type), from: Self.client, now: Self.start, using: &random)
+        for _ in 0..<2 {
+            guard case .ask(var reply, _, let exchange, _)? = directives.last else { break }
+            reply[2] = 0x81
+            if let known, reply[reply.count - 3] == known {
+                let size: UInt8 = known == 1 ? 4 : 16
+                reply[7] = 1
+                reply += [0xc0, 12, 0, known, 0, 1, 0, 0, 0, 9, 0, size]
+                reply += [UInt8](repeating: 9, count: Int(size))
+            }
+            directives = resolver.onUpstreamAnswer(reply, exchange: exchange, now: Self.start, using: &random)
+        }
+        guard case .answer(let answer, _)? = directives.last else { throw Failure(.internal, "no answer") }
+        let expected: UInt8? = known == nil ? 5 : known == type ? 9 : nil
+        #expect(answer[3] & 15 == 0 && Array(answer[23..<25]) == [0, type])
+        #expect((answer[7] == 0 ? nil : answer.last) == expected)
+    }
+
+    @Test(arguments: [("shop", 5), ("shop-prod", 6), ("other", 5)] as [(String, UInt8)], [false, true])
+    func `The asker's stack has a name of Compose first`(asker: (stack: String, host: UInt8), isOneNetwork: Bool) throws
+    {
+        let services: [(stack: String, name: String, host: UInt8)] = [
+            ("shop", "shop_prod-db", 5), ("shop-prod", "shop-prod_db", 6),
+        ]
+        let entries = services.map {
+            NameTable.Entry(
+                address: IPv4Address(10, 0, 0, $0.host), service: $0.name, task: $0.name + ".1.x", aliases: [],
+                isServing: true, ownNames: ["h"], stack: $0.stack)
+        }
+        let tables = isOneNetwork ? [NameTable(entries)] : entries.map { NameTable([$0]) }
+        let found = try lookUp("shop-prod-db-1", search: [], in: tables, stack: asker.stack) { _ in Reply(code: 3) }
+        #expect(found.answer.last == asker.host)
     }
 
     @Test func `Container names and queries from internal networks are not forwarded`() throws {
