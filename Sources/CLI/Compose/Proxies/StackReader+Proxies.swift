@@ -72,7 +72,7 @@ extension StackReader {
         let ruleFile = services.lazy.compactMap(NginxProxySettings.ruleFile).first
         let allLabels = services.map { $0.spec.task.container.labels.merging($0.spec.labels) { $1 } }
         let traefik = allLabels.map { proxy == .traefik ? TraefikLabels($0) : nil }
-        let definers = traefik.compactMap { $0 }
+        let definers = traefik.compactMap { $0 }.filter(\.isEnabled)
         var candidates: [Candidate] = []
         for (index, service) in services.enumerated() {
             guard let field = section[service.key], field.written("x-http") == nil,

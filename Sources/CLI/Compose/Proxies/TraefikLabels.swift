@@ -120,7 +120,8 @@ struct TraefikLabels: ProxySettings {
                 guard let settings = middlewares[Self.localName(middleware)] else {
                     let fault =
                         conflicts.contains(Self.localName(middleware))
-                        ? "has different definitions in this stack" : "is not defined in the labels of this stack"
+                        ? "has different definitions in this stack"
+                        : "is not defined by a service of this stack that has traefik.enable=true"
                     throw Self.refusal("the middleware \(middleware) of the router \(name) \(fault)")
                 }
                 try chain.append(settings, named: middleware, &translation.notes)

@@ -72,10 +72,8 @@ import Testing
     }
 
     /// A service without a router, which defines the middleware `m`.
-    private static func definer(_ name: String, allowing range: String, keys: String = "", enable: Bool = true)
-        -> String
-    {
-        let labels = ["traefik.enable=\(enable)", "traefik.http.middlewares.m.ipallowlist.sourcerange=\(range)"]
+    private static func definer(_ name: String, allowing range: String, keys: String = "") -> String {
+        let labels = ["traefik.enable=true", "traefik.http.middlewares.m.ipallowlist.sourcerange=\(range)"]
         return "\(name): {image: i, labels: \(list(labels)), \(keys)}"
     }
 
@@ -95,9 +93,21 @@ import Testing
         #expect(try routes(traefik(own, others: others)) == routes(traefik(own)))
     }
 
-    @Test func theMiddlewaresOfADisabledServiceServeNobody() throws {
-        let other = Self.definer("a", allowing: "10.0.0.0/8", enable: false)
-        try expectRefusal(traefik(["routers.a.middlewares=m"], others: other), "is not defined")
+    @Test(arguments: ["traefik.enable=false, ", ""])
+    func theMiddlewaresOfAServiceThatIsNotEnabledServeNobody(label: String) throws {
+        let other = "a: {image: i, labels: [\(label)traefik.http.middlewares.m.compress=true]}"
+        try expectRefusal(traefik(["routers.a.middlewares=m"], others: other), "has traefik.enable=true")
+    }
+
+    @Test func traefikLendsItsMiddlewaresAlthoughItsDashboardIsNotPublished() throws {
+        let labels = [
+            "enable=true", "http.middlewares.m.ipallowlist.sourcerange=10.0.0.0/8",
+            "http.routers.api.rule=Host(`t.test`)", "http.routers.api.service=api@internal",
+        ]
+        let other = "traefik: {image: i, labels: \(Self.list(labels.map { "traefik." + $0 }))}"
+        let plan = try traefik(["routers.a.middlewares=m"], others: other)
+        let own = try traefik(["routers.a.middlewares=m", "middlewares.m.ipallowlist.sourcerange=10.0.0.0/8"])
+        #expect(try routes(plan).count == 1 && routes(plan) == routes(own))
     }
 
     @Test func whiteSpaceInAPathIsNotDropped() throws {
