@@ -27,6 +27,9 @@ class ComposeHabits(LabCase):
         self.deploy(stack(volumes=[SOCKET]))
         self.assertEqual(self.job().status, 0)
         self.assertNotIn("network", self.deploy(stack(volumes=[SOCKET])).stderr)
+        self.assertNotIn("network", self.deploy(stack(), "--detach").stderr)
+        closed = stack() | {"networks": {"default": {"attachable": False}}}
+        self.assertIn("another value of attachable", self.deploy(closed, "--detach").stderr)
 
     def test_a_runners_existing_network_is_opened_only_on_request(self) -> None:
         self.swarmctl("network", "create", f"--label=com.docker.stack.namespace={self.name}", f"{self.name}_default")
@@ -44,6 +47,18 @@ class ComposeHabits(LabCase):
             words = "stack", "deploy", "--resolve-image=never", "-c", self.write("a.yml", stack(attachable)), self.name
             self.execute(*self.command_of("ann", "swarmctl", *words))
             self.assertEqual(self.job().status == 0, attachable)
+
+    def test_a_link_in_place_of_a_confined_bind_is_not_followed(self) -> None:
+        bound, other = self.write("bound", "old"), self.write("other", "longer")
+        self.bed.enrol("bob", "--deploy", self.name)
+        self.swarmctl("stack", "allow", self.name, "--managers", "--bind", f"{bound}:ro")
+        file = stack(volumes=[f"{bound}:/bound:ro"], deploy={"placement": {"constraints": ["node.role == manager"]}})
+        words = "stack", "deploy", "--resolve-image=never", "-c", self.write("a.yml", file), self.name
+        self.execute(*self.command_of("bob", "swarmctl", *words))
+        (task,) = self.tasks(f"{self.name}_app")
+        bound.unlink()
+        bound.symlink_to(other)
+        self.assertEqual(self.bed.get(f"/containers/{task['Status']['ContainerStatus']['ContainerID']}/binds"), [])
 
     def test_the_network_of_another_stack_stays_closed(self) -> None:
         self.swarmctl("network", "create", "--label=com.docker.stack.namespace=other", f"{self.name}_default")

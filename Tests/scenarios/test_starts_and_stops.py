@@ -1,9 +1,10 @@
 """What a compose file takes for granted at the start and the end of a task, and the causes that a deployment names."""
 
+import shutil
 from pathlib import Path
 from typing import Any
 
-from harness import IMAGE, PYTHON, LabCase, eventually, slow
+from harness import IMAGE, PYTHON, LabCase, Result, eventually, slow
 from harness.upgrades import ReleaseCase
 from provider_peers import identity
 
@@ -132,6 +133,23 @@ class StartSteps(AppCase):
         self.assertEqual(self.swarmctl("service", "run", self.app, "--", "cat", "/data/log").text, "step")
         self.assertIn("pre_start is skipped", self.swarmctl("service", "logs", self.app).output)
 
+    def test_steps_that_a_deployer_may_not_run_are_ignored(self) -> None:
+        self.bed.enrol("ann", "--deploy", self.name)
+
+        def deploy(*options: str, **keys: Any) -> Result:
+            file = self.file(pre_start=[{"command": "touch /data/stepped", "privileged": True}], **keys)
+            words = "stack", "deploy", "--resolve-image=never", *options, "-c", self.write("a.yml", file), self.name
+            return self.execute(*self.command_of("ann", "swarmctl", *words), must_succeed=False)
+
+        self.assertIn("nothing was deployed", deploy("--strict").stderr)
+        self.assertIn("nothing was deployed", deploy(cap_add=["SYS_ADMIN"]).stderr)
+        done = deploy()
+        self.assertEqual(done.status, 0, done.output)
+        self.assertRegex(done.stderr, "(?s)pre_start .* is ignored.*privileged hook.*stack allow")
+        self.assertEqual(self.inside("ls", "/data"), "")
+        self.swarmctl("stack", "allow", self.name, "--privileged")
+        self.assertEqual((deploy().status, self.inside("ls", "/data")), (0, "stepped"))
+
     def test_a_step_ends_with_its_task(self) -> None:
         marks = self.folder / "marks"
         marks.mkdir()
@@ -140,6 +158,28 @@ class StartSteps(AppCase):
         self.becomes((marks / "begun").exists, True)
         self.swarmctl("stack", "rm", self.name)
         self.becomes((marks / "ended").exists, True)
+
+
+class ImagesOfStartSteps(AppCase):
+    def test_steps_run_the_images_of_their_deployment(self) -> None:
+        own, tool = f"{self.name}-own", f"{self.name}-tool"
+        note = shell("echo $BUILT >>/data/log")
+        file = self.file(image=own, build={"context": ".", "args": ["N=own"]},
+                         pre_start=[{"image": f"{own}:latest", "command": note}, {"image": tool, "command": note}])
+        file["services"]["tool"] = APP | {"image": tool, "build": {"context": ".", "args": ["N=tool"]}, "volumes": []}
+        shutil.copy(self.image_archive, self.folder)
+        for version in (1, 2):
+            self.write("Dockerfile", f"FROM scratch\nADD box.tar /\nARG N\nENV BUILT=$N{version}\n")
+            self.deploy(file, "--build")
+        self.assertEqual(self.inside("cat", "/data/log").split(), ["own1", "tool1", "own2", "tool2"])
+        # A node that has an older image under a tag would run that one.
+        steps = self.bed.get(f"/services/{self.app}")["Spec"]["TaskTemplate"]["ContainerSpec"]["PreStart"]
+        pinned = self.bed.get(f"/services/{self.name}_tool")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
+        self.assertIn("@sha256:", pinned)
+        self.assertEqual([step.get("Image") for step in steps], [None, pinned])
+        before = self.ids()
+        self.deploy(file)
+        self.assertEqual(self.ids(), before)
 
 
 @slow
@@ -155,7 +195,7 @@ class StartStepsThroughAnUpgrade(AppCase, ReleaseCase):
         self.upgrade("n1")
         self.becomes(lambda: self.bed.get("/nodes/n1")["Description"]["Engine"]["EngineVersion"] == self.version, False)
         for _ in range(2):
-            self.assertIn("runs with the next change", self.deploy(file).output)
+            self.assertIn("add a variable to its environment", self.deploy(file).output)
             self.assertEqual(self.ids(), first)
         self.deploy(self.file(pre_start=steps, environment={"V": "2"}))
         self.assertEqual(self.inside("ls", "/data"), "stepped")

@@ -49,9 +49,9 @@ public struct StackPlan: Hashable, Sendable {
     public var checkout: String?
     /// Whether a deployment copies the sources of ``ServicePlan/relativeBinds`` to the nodes.
     public var shipsFiles = false
-    /// The networks that are attachable only because one of their services binds the API's socket. An existing one
-    /// stays as it is.
-    public var runnerNetworks: Set<String> = []
+    /// The networks that have no `attachable` in the files. An existing one may have either value, which depends on
+    /// whether a service bound the API's socket when it was created.
+    public var unstatedAttachable: Set<String> = []
     public var listedRanges: [ListedRanges] = []
 }
 

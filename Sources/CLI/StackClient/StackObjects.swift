@@ -106,7 +106,7 @@ package struct StackObjects {
 
     /// Whether a deployment makes an existing network attachable: the files ask for that, and it is the stack's own.
     static func opens(_ network: Docker.Network, _ spec: NetworkSpec, of plan: StackPlan) -> Bool {
-        spec.isAttachable && !network.Attachable && !plan.runnerNetworks.contains(spec.name)
+        spec.isAttachable && !network.Attachable && !plan.unstatedAttachable.contains(spec.name)
             && network.Labels[StackLabels.namespace] == plan.name
     }
 
@@ -114,7 +114,7 @@ package struct StackObjects {
     static func difference(_ network: Docker.Network, _ spec: NetworkSpec, of plan: StackPlan) -> String? {
         if network.Labels != spec.labels { return "set of labels" }
         if network.Internal != spec.isInternal { return "value of internal" }
-        if network.Attachable != spec.isAttachable, !plan.runnerNetworks.contains(spec.name) {
+        if network.Attachable != spec.isAttachable, !plan.unstatedAttachable.contains(spec.name) {
             return "value of attachable"
         }
         let config = network.IPAM.Config?.first

@@ -104,6 +104,7 @@ struct StackReader {
                     at: section.keyPlace)
             }
         }
+        dropPrivilegedSteps(of: &services, root["services"])
         scheduleUpdates(of: &services, in: root)
         services.sort { $0.key < $1.key }
         try resolveSidecars(in: &services, root)
@@ -116,7 +117,7 @@ struct StackReader {
             do throws(ComposeError) { try policy.check(services, &diagnostics) } catch { try miss(error) }
         }
         let used = Set(services.flatMap(\.networks).map(\.network))
-        let runnerNetworks = openNetworks(ofRunnersAmong: services, root["networks"])
+        let unstatedAttachable = openNetworks(ofRunnersAmong: services, root["networks"])
         let listedRanges = findDockerAddresses(in: services, root["services"])
         // A volume that no service uses is never created.
         let moves = volumeMoves.filter { move in services.contains { $0.spec.mounts(move.volume) } }
@@ -143,7 +144,7 @@ struct StackReader {
                 loader.stored.keys),
             unsetInLines: diagnostics.unsetInLines, externalVolumes: externalVolumes,
             checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil,
-            runnerNetworks: runnerNetworks, listedRanges: listedRanges)
+            unstatedAttachable: unstatedAttachable, listedRanges: listedRanges)
     }
 
     static let defaultNetwork = "default"
@@ -448,24 +449,37 @@ extension StackReader {
         return networks
     }
 
+    /// Ignores a `pre_start` that alone would cost its service the user namespace.
+    private mutating func dropPrivilegedSteps(of services: inout [ServicePlan], _ section: Field?) {
+        for (index, service) in services.enumerated() where service.spec.task.container.userNamespace != .host {
+            var container = service.spec.task.container
+            guard container.startSteps.contains(where: \.isPrivileged) else { continue }
+            container.startSteps = []
+            let isOnHost = service.networks.contains { $0.network == PredefinedNetwork.host.rawValue }
+            guard container.userNamespaceObstacle(isInHostNetwork: isOnHost) == nil else { continue }
+            services[index].spec.task.container = container
+            let advice = ": a privileged step cannot run in a user namespace; to run it, write userns_mode: host"
+            if let field = section?[service.key]?["pre_start"] { diagnostics.unsupported(field, advice: advice) }
+        }
+    }
+
     /// Makes the networks of the services that bind the API's socket attachable, unless the files state `attachable`.
     /// A CI runner starts its jobs there as plain containers.
     ///
-    /// - Returns: the names of these networks.
+    /// - Returns: see ``StackPlan/unstatedAttachable``.
     private mutating func openNetworks(ofRunnersAmong services: [ServicePlan], _ section: Field?) -> Set<String> {
         let sockets = ["/run/docker.sock", "/run/swarm/swarm.sock"].flatMap { [$0, "/var" + $0] }
         let runners = services.filter { service in
             service.spec.task.container.mounts.contains { sockets.contains($0.boundPath?.plainPath ?? "") }
         }
         let used = Set(runners.flatMap(\.networks).map(\.network))
-        var opened: Set<String> = []
-        for case (let key, .created(var spec)) in networks
-        where used.contains(spec.name) && section?[key]?["attachable"] == nil {
-            spec.isAttachable = true
+        var unstated: Set<String> = []
+        for case (let key, .created(var spec)) in networks where section?[key]?["attachable"] == nil {
+            spec.isAttachable = used.contains(spec.name)
             networks[key] = .created(spec)
-            opened.insert(spec.name)
+            unstated.insert(spec.name)
         }
-        return opened
+        return unstated
     }
 
     /// Reads `encrypted` and the MTU. Other options only cause a warning, because single-host files often have bridge

@@ -317,6 +317,9 @@ extension ServiceReader {
             if areSteps, let image = item["image"], !image.isNullOrEmpty {
                 hook.image = try image.text()
                 guard Self.isImageName(hook.image) else { throw image.error("is not an image's name") }
+                // Without the name, it follows the service's image through builds and updates.
+                let isOwn = TaggedImage(spec.task.container.image).isMeant(by: TaggedImage(hook.image))
+                if isOwn, !hook.command.isEmpty { hook.image = "" }
             }
             if hook.command.isEmpty, hook.image.isEmpty { throw item.error("has no command") }
             for field in try item.members() where !field.isNullOrEmpty {

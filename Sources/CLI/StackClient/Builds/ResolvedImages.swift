@@ -49,6 +49,14 @@ struct ResolvedImages {
             guard let image = pins[plan.services[index].spec.task.container.image] else { continue }
             plan.services[index].spec = plan.services[index].spec.running(image)
         }
+        // A step that names another service's image gets its digest. Nodes resolve the task's own image.
+        let images = plan.services.map(\.spec.task.container.image)
+        for (index, own) in images.enumerated() {
+            for (number, step) in plan.services[index].spec.task.container.startSteps.enumerated() {
+                let image = ([own] + images).first { TaggedImage($0).isMeant(by: TaggedImage(step.image)) }
+                if let image, image != own { plan.services[index].spec.task.container.startSteps[number].image = image }
+            }
+        }
     }
 
     /// A commit keeps the running digest of a tag whose update has failed. A user is warned, and gets the new one.

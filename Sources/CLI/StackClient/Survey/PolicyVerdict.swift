@@ -64,6 +64,26 @@ extension PolicyVerdict {
         self.init(stack: plan.name, findings: try await Self.findings(of: specs, trial, stack: plan.name, engine))
     }
 
+    /// Ignores each `pre_start` that the policy refuses, with a warning: its file passed before 0.9.0.
+    mutating func dropRefusedSteps(
+        of plan: inout StackPlan, _ objects: StackObjects, _ policy: DeploymentPolicy, _ engine: EngineClient
+    ) async throws {
+        var bare = plan
+        for index in bare.services.indices { bare.services[index].spec.task.container.startSteps = [] }
+        guard !findings.isEmpty, bare != plan,
+            let rest = try await PolicyVerdict(on: bare, removing: objects.removals(for: plan, policy), engine)
+        else { return }
+        for (index, service) in bare.services.enumerated() {
+            let own = findings.filter { $0.Subject == "service \(service.spec.name)" && !rest.findings.contains($0) }
+            if own.isEmpty { continue }
+            plan.services[index] = service
+            let head = "pre_start of service \(service.spec.name) is ignored, because deployers may not do this:"
+            engine.output.warning(([head] + PolicyVerdict(stack: stack, findings: own).lines).joined(separator: "\n"))
+        }
+        // With --strict, an ignored key is a refusal.
+        if !policy.isStrict { self = rest }
+    }
+
     /// Divides a request that is too large. The managers check the stack's limits again with each write.
     private static func findings(
         of specs: [Docker.ServiceSpec], _ trial: PolicyTrial, stack: String, _ engine: EngineClient

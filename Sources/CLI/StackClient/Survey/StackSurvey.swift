@@ -41,7 +41,8 @@ struct StackSurvey {
         try await plan.deferUserNamespaces(objects, engine)
         try await plan.deferStartSteps(objects, engine)
         try await ContainerAliases(policy: policy, engine: engine).admit(in: &plan, objects)
-        let verdict = try await PolicyVerdict(on: plan, removing: objects.removals(for: plan, policy), engine)
+        var verdict = try await PolicyVerdict(on: plan, removing: objects.removals(for: plan, policy), engine)
+        try await verdict?.dropRefusedSteps(of: &plan, objects, policy, engine)
         slotVolumes = try await mounts
         volumeKeepers = (try? await keepers) ?? []
         // A deployer's tasks are confined, so every profile has an effect on them.

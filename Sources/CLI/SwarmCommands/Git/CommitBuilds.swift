@@ -112,6 +112,9 @@ enum CommitBuilds {
                 return chosen
             }
             if let own = service.preDeploy?.image.flatMap(choose) { service.preDeploy?.image = own.name }
+            for (number, step) in service.spec.task.container.startSteps.enumerated() {
+                if let own = choose(step.image) { service.spec.task.container.startSteps[number].image = own.name }
+            }
             if let own = choose(service.spec.task.container.image) {
                 (service.spec.task.container.image, service.build) = (own.name, own.build)
                 service.spec.labels[StackLabels.image] = own.name

@@ -118,6 +118,11 @@ extension WantedService {
         let targets = Set(known.map(\.target.plainPath))
         spec.createdBindTargets =
             spec.createdBindTargets.subtracting(targets).union(former.createdBindTargets.intersection(targets))
+        // A step keeps its digest while no newer one is known.
+        for (index, old) in zip(spec.task.container.startSteps.indices, former.task.container.startSteps)
+        where TaggedImage(old.image).isMeant(by: TaggedImage(spec.task.container.startSteps[index].image)) {
+            spec.task.container.startSteps[index].image = old.image
+        }
         return spec.running(image(continuing: former))
     }
 

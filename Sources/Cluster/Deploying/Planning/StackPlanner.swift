@@ -105,7 +105,9 @@ public struct StackPlanner {
                     + "swarmctl service update --userns auto \(step.name)")
         }
         if !service.spec.task.container.startSteps.isEmpty, result?.task.container.startSteps.isEmpty == true {
-            step.notes.append("Its pre_start has not run yet. It runs with the next change of its containers")
+            step.notes.append(
+                "Its pre_start is not in effect yet, not even for updates of its image. It runs once a deployment "
+                    + "changes its containers: to run it now, add a variable to its environment, and deploy again")
         }
         guard let spec = step.spec else { return step }
         // The hook has run for the version that only starts again.

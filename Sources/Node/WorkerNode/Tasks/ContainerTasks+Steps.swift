@@ -19,7 +19,8 @@ extension ContainerTasks {
     func stepImages(of task: ClusterTask, own: ImageSummary, _ steps: Preparation) async throws -> [ImageSummary] {
         var found: [ImageSummary] = []
         for step in task.spec.container.startSteps {
-            found.append(step.image.isEmpty ? own : try await image(step.image, for: task, steps))
+            let isOwn = TaggedImage(task.spec.container.image).isMeant(by: TaggedImage(step.image))
+            found.append(step.image.isEmpty || isOwn ? own : try await image(step.image, for: task, steps))
         }
         return found
     }

@@ -35,7 +35,8 @@ import Testing
             networks: {jobs: {}, closed: {attachable: false}, open: {attachable: true}}
             """)
         let attachable = plan.networks.filter { if case .created(let spec) = $0 { spec.isAttachable } else { false } }
-        #expect(attachable.map(\.name) == ["app_jobs", "app_open"] && plan.runnerNetworks == ["app_jobs"])
+        #expect(attachable.map(\.name) == ["app_jobs", "app_open"])
+        #expect(plan.unstatedAttachable == ["app_default", "app_jobs"])
     }
 
     @Test(arguments: ["daily", "weekly", "every_12h", "refresh"])

@@ -281,6 +281,24 @@ import Testing
             ])
     }
 
+    @Test func aStepWithTheImageOfItsServiceFollowsIt() throws {
+        let steps =
+            "[{command: a, image: 'docker.io/org/app:latest'}, {command: a, image: 'org/app:1'}, {image: org/app}]"
+        let plan = try load("services: {web: {image: org/app, pre_start: \(steps)}}")
+        #expect(plan.services.first?.spec.task.container.startSteps.map(\.image) == ["", "org/app:1", "org/app"])
+    }
+
+    @Test(arguments: [
+        ("", "userns_mode: required", false), ("", "userns_mode: auto", false), ("x-swarm-edition: 2027", "", false),
+        ("", "", true), ("x-swarm-edition: 2027", "userns_mode: host", true),
+        ("x-swarm-edition: 2027", "network_mode: host", true),
+    ])
+    func aPrivilegedStepTakesNoUserNamespaceAway(top: String, key: String, runs: Bool) throws {
+        let plan = try load("\(top)\nservices: {web: {image: i, pre_start: [{command: a, privileged: true}], \(key)}}")
+        #expect(plan.services.first?.spec.task.container.startSteps.count == (runs ? 1 : 0))
+        #expect(plan.warnings.contains { $0.description.contains("a privileged step cannot run") } == !runs)
+    }
+
     @Test func stepsAreRead() throws {
         let plan = try load(
             webFile("pre_start: [{command: chown 1 /data, user: root, per_replica: false}, {image: 'tool:1'}]"))

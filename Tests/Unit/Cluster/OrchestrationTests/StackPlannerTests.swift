@@ -48,6 +48,18 @@ import Testing
         #expect(edited.spec?.task.container.startSteps.count == 1 && edited.notes.isEmpty)
     }
 
+    @Test(arguments: [
+        ("tool:1", false), ("tool:1@sha256:a", false), ("tool:1@sha256:b", true), ("tool:2", true), ("", true),
+    ])
+    func `A step keeps its digest until another is known`(image: String, isChange: Bool) {
+        var former = spec("a")
+        former.task.container.startSteps = [ContainerHook(command: ["migrate"])]
+        var wanted = WantedService(former)
+        former.task.container.startSteps[0].image = "tool:1@sha256:a"
+        wanted.spec.task.container.startSteps[0].image = image
+        #expect(planner([wanted], over: [former]).steps()[0].action.isChange == isChange)
+    }
+
     @Test func `An unchanged service is written only if it is stuck, unreadable or gets an account`() {
         let specs = ["a", "b", "c", "d"].map { spec($0) }
         var present = specs.map(PresentService.init)
