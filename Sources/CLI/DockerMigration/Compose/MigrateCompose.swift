@@ -23,7 +23,7 @@ struct MigrateCompose: EngineCommand {
             EXAMPLES
               swarmctl migrate compose
               swarmctl migrate compose --take-over shop
-              swarmctl migrate compose --take-over shop -c compose.yml --env-file stack.env    # from Portainer
+              swarmctl migrate compose --take-over shop -c compose.yml --env-file stack.env
               swarmctl migrate compose --back shop
             """)
 

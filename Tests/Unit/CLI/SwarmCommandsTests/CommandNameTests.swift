@@ -31,7 +31,8 @@ import Testing
         ("serivce ls", "unknown command `swarmctl serivce`: did you mean `swarmctl service`?"),
         ("service lst", "unknown command `swarmctl service lst`: did you mean `swarmctl service ls`?"),
         ("scale web=2", "unknown command `swarmctl scale`: did you mean `swarmctl service scale`?"),
-        ("compose up", "unknown command `swarmctl compose`: `swarmctl help --all` lists all commands"),
+        ("compose up", "unknown command `swarmctl compose`: did you mean `swarmctl migrate compose`?"),
+        ("kubectl get", "unknown command `swarmctl kubectl`: `swarmctl help --all` lists all commands"),
     ])
     func anUnknownCommandGetsASuggestion(given: String, fault: String) {
         let arguments = given.split(separator: " ").map(String.init)
