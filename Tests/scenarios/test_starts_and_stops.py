@@ -147,7 +147,7 @@ class StartSteps(AppCase):
         self.assertEqual(done.status, 0, done.output)
         self.assertRegex(done.stderr, "(?s)pre_start .* is ignored.*privileged hook.*stack allow")
         self.assertEqual(self.inside("ls", "/data"), "")
-        self.swarmctl("stack", "allow", self.name, "--privileged")
+        self.swarmctl("stack", "allow", self.name, "--setting", "privileged")
         self.assertEqual((deploy().status, self.inside("ls", "/data")), (0, "stepped"))
 
     def test_a_step_ends_with_its_task(self) -> None:
@@ -169,7 +169,7 @@ class ImagesOfStartSteps(AppCase):
         file["services"]["tool"] = APP | {"image": tool, "build": {"context": ".", "args": ["N=tool"]}, "volumes": []}
         shutil.copy(self.image_archive, self.folder)
         for version in (1, 2):
-            self.write("Dockerfile", f"FROM scratch\nADD box.tar /\nARG N\nENV BUILT=$N{version}\n")
+            self.write("Dockerfile", f"FROM scratch\nADD box.tar /\nARG N\nENV BUILT=${{N}}{version}\n")
             self.deploy(file, "--build")
         self.assertEqual(self.inside("cat", "/data/log").split(), ["own1", "tool1", "own2", "tool2"])
         # A node that has an older image under a tag would run that one.
