@@ -129,7 +129,7 @@ class Interruptions(ShopCase):
         if reboots:
             self.await_restarted_tasks()
         label = '{{.Label "swarm.migration.phase"}}'
-        phases = self.ask(f"swarmctl config ls --format '{label}'")
+        phases = self.ask(f"{OURS} config ls --format '{label}'")
         print(f"cut {seconds:.2f} s after {step!r}; journal: {phases}; running: {self.watcher.sides()}", flush=True)
         self.assertLessEqual(len(self.watcher.sides()), 1)
         return phases
