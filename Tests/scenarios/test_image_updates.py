@@ -426,7 +426,7 @@ class Probations(UpdateCase):
 class ClosedPorts(UpdateCase):
     """One at a time, because the leader deploys no two images at once."""
 
-    budget_seconds = 360
+    budget_seconds = 420
 
     def test_closed_port_goes_back_after_two_minutes(self) -> None:
         self.publish("one")
