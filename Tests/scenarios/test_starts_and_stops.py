@@ -68,6 +68,13 @@ class LateChecksAndKills(AppCase):
         self.assertNotIn("stop_grace_period", deploy(2, replicas=2))
         self.assertIn("stop_grace_period", self.swarmctl("service", "update", "--force", self.app).output)
 
+    def test_a_raised_grace_period_lets_the_old_task_save(self) -> None:
+        script = "trap 'sleep 3; echo saved >/data/dump; exit' TERM; touch /data/dump; sleep 1000 & wait"
+        for period in ("1s", "30s"):
+            said = self.deploy(self.file(command=["sh", "-c", script], stop_grace_period=period, deploy=QUICK)).output
+        self.assertNotIn("was killed", said)
+        self.assertEqual(self.swarmctl("exec", f"{self.app}.1", "cat", "/data/dump").text.strip(), "saved")
+
     def test_a_route_to_https_is_named(self) -> None:
         def status() -> str:
             return self.swarmctl("status", "--all", must_succeed=False).output

@@ -105,7 +105,7 @@ extension ClusterTables {
         let logins =
             task.status.state.isTerminal
             ? nil : self.logins(for: task.spec.container, of: service)
-        return task.asAssigned {
+        var assigned = task.asAssigned {
             let fencing = fencingSpecs(of: task, spec)
             $0.stopsAfter = fencing.compactMap { $0.disconnect(.stopAfter) }.min()
             $0.killsAfter = fencing.compactMap(\.killAfter).min()
@@ -126,6 +126,14 @@ extension ClusterTables {
             if spec != nil, task.desiredState == .remove { $0.desiredState = .shutdown }
             if isHeld { $0.desiredState = .running }
         }
+        // The update that raises a grace period must not kill the old task while it saves its data.
+        if task.desiredState > .running, let period = spec?.task.container.stopGracePeriod,
+            period > task.spec.container.stopGracePeriod,
+            !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty
+        {
+            assigned.spec.container.stopGracePeriod = period
+        }
+        return assigned
     }
 
     /// The specs that limit how long the task runs on without managers. One that shares volumes with a standby copy
