@@ -30,8 +30,9 @@ struct FolderCopy {
             while (try? await Task.sleep(for: MigrationLimits.progressInterval)) != nil { report(try await size()) }
         }
         defer { progress.cancel() }
-        // The copy must not outlive a killed swarmctl, because the next command empties its target.
-        let script = #"exec setpriv --pdeathsig KILL cp -a --reflink=auto -- "$1/." "$2" 2>&1"#
+        // The copy must not outlive a killed swarmctl, because the next command empties its target. New folders
+        // would inherit the target's setgid bit.
+        let script = #"exec 2>&1; chmod g-s "$2" && exec setpriv --pdeathsig KILL cp -a --reflink=auto -- "$1/." "$2""#
         let result = try await OwnThread.run("copy") { try Tool.capture(["sh", "-c", script, "sh", source, target]) }
         guard result.status == 0 else {
             throw CommandFailure("cannot copy \(source) to \(target): \(result.output.prefix { $0 != "\n" })")
