@@ -230,7 +230,8 @@ struct MigrateCompose: EngineCommand {
         let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: source.isOwnDaemon, acceptsDifferences: force)
         let plan = ComposePlan(
             read, blank, sides, sizes: try await source.migration.volumeSizes(on: source.migration.docker))
-        return (plan, try await source.migration.obstacles(to: plan, sides))
+        let obstacles = try await source.migration.obstacles(to: plan, sides)
+        return (plan, obstacles)
     }
 
     private func report(
