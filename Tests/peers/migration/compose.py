@@ -94,6 +94,20 @@ class OwnDaemon(ShopCase):
         self.move("docker")
 
 
+class TwoNodes(ShopCase):
+    machine_options = {"workers": 1}
+
+    def test_tasks_stay_with_their_data(self):
+        """The other node is empty, so the scheduler would prefer it."""
+        output = self.move("swarmd")
+        self.deploy_unchanged(output, "shop", "proxy")
+        names = "shop_db shop_stock shop_cache shop_web proxy_nginx"
+        self.sh(f"for name in {names}; do swarmctl service update --force $name; done")
+        self.check("swarmd")
+        self.assertEqual(set(self.ask(f"swarmctl service ps --format '{{{{.Node}}}}' {names}")), {"m1"})
+        self.move("docker")
+
+
 class Interruptions(ShopCase):
     """Each step is cut at a moment that SEED chooses, once before the move is repeated and once before it is undone."""
 
@@ -236,6 +250,22 @@ class Kinds(ComposeCase):
             done; chown 70:71 empty named/file; chmod 1770 empty; ln -s file named/link; ln named/file named/hard'""")
         script = "cd /v; cat */file; stat -c '%N %a %u:%g' empty; stat -c '%N %a %u:%g %h' */*"
         self.there_and_back("site", {"web.1": script, "reader.1": script})
+
+    def test_files_of_every_kind(self):
+        self.up("site", {"web": {"volumes": ["data:/data"]}}, volumes={"data": {}})
+        self.sh("""docker exec site-web-1 sh -ec 'cd /data; mkdir -p .hidden/deep; echo x >.hidden/deep/file
+            ln .hidden/deep/file hard; ln -s /etc absolute; ln -s nowhere dangling; touch "a b" gone; mknod null c 1 3
+            truncate -s 1G sparse; chown -h 70:71 . hard absolute; chmod 4711 hard; chmod 2750 .
+            mkfifo pipe; touch -d 2020-01-02 hard .hidden'""")
+        listing = """sh -c 'cd /data; find . -exec stat -c "%N %a %u:%g %F" {} + | sort
+            stat -c "%n %h %Y" hard .hidden; stat -c "%s %b" sparse'"""
+        before = self.sh(f"docker exec site-web-1 {listing}")
+        self.migrate("--take-over site")
+        self.assertEqual(self.sh(f"swarmctl exec site_web.1 {listing}"), before)
+        self.sh("swarmctl exec site_web.1 mv /data/gone /data/new")
+        after = self.sh(f"swarmctl exec site_web.1 {listing}")
+        self.migrate("--back site")
+        self.assertEqual(self.sh(f"docker exec site-web-1 {listing}"), after)
 
     def test_options_of_compose(self):
         web = {"image": "box:1", "init": True, "command": "sleep 1000000", "volumes": ["./data:/data"]}
@@ -392,7 +422,9 @@ class Failures(ComposeCase):
     def test_compose_up_from_habit(self):
         """Compose replaces the container, and gives the new one its restart policy."""
         self.up("site", {"web": {"volumes": ["data:/data"]}}, volumes={"data": {}})
-        self.migrate("--take-over site")
+        self.sh("mount -t tmpfs tmpfs /etc/systemd/system; "
+                "echo 'ExecStart=/usr/bin/docker compose up -d' >/etc/systemd/system/site.service")
+        self.assertIn("site.service", self.migrate("--take-over site"))
         self.sh("swarmctl exec site_web.1 touch /data/newer; docker compose up -d --force-recreate", "site")
         self.assertIn("--take-over site", self.migrate(status=1))
         self.assertIn("--force", self.migrate("--back site", status=1))

@@ -65,17 +65,19 @@ class ComposeMachine:
 
 
 @contextlib.contextmanager
-def compose_machine(programs, images=IMAGES, in_memory=True, is_manager=True):
+def compose_machine(programs, images=IMAGES, in_memory=True, is_manager=True, workers=0):
     """Call it in namespaces of its own."""
     with workspace(programs, in_memory) as folder:
         os.environ["PATH"] = f"{BUILD}/docker-29/bin:{os.environ['PATH']}"
         os.makedirs(f"{folder}/client/cli-plugins")
         os.symlink(BUILD / "compose-5/bin/docker-compose", f"{folder}/client/cli-plugins/docker-compose")
-        with running_machines(folder, 1) as (machine,), ThreadPoolExecutor() as pool:
+        with running_machines(folder, 1 + workers) as (machine, *others), ThreadPoolExecutor() as pool:
             host = ComposeMachine(machine, folder)
             list(pool.map(host.build, images))
             if is_manager:
                 host.sh("swarmctl init")
+            for other in others:
+                other.swarmctl("join", host.sh("swarmctl token -q worker"))
             yield host
 
 
