@@ -127,13 +127,13 @@ struct ComposePlan {
         let running = containers.filter(\.State.Running)
         var taken = TakenOver(image: (running + containers).first.map { addImage(of: $0, service) } ?? own.image)
         taken.aliases = containers.map(\.name).filter { $0 != service.containerName?.name && $0 != service.lookupName }
-        taken.isSticky = own.mounts.contains(where: \.bindsData)
+        taken.isSticky = own.mounts.contains { $0.dataPath != nil }
         taken.isIdle = running.isEmpty && !service.spec.mode.isJob && service.spec.mode != .global
         taken.runsOnce = taken.isIdle && containers.contains { $0.State.Status == "exited" && $0.State.ExitCode == 0 }
         for (index, container) in (running.isEmpty ? containers : running).enumerated() {
             addVolumes(of: container, slot: index + 1, service, &taken)
         }
-        let hasData = taken.isSticky || containers.contains { !$0.volumes.isEmpty }
+        let hasData = own.mounts.contains(where: \.bindsData) || containers.contains { !$0.volumes.isEmpty }
         // Without `depends_on`, the containers with data still stop last.
         compose.containers += containers.map {
             ComposeRecord.Container($0, sides.docker, wave: 2 * depth + (hasData ? 0 : 1))

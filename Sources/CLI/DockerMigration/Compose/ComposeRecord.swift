@@ -95,6 +95,8 @@ struct ComposeRecord: Codable, Hashable {
                 "container \($0.name) was removed: `docker compose create` in its project's folder creates it again"
             }
         for service in sides.here.services where services[service.name]?.isSticky == true {
+            let spec = try? ServiceSpec(service.Spec, resolving: sides.here.objects.references)
+            if spec?.task.container.mounts.contains(where: \.bindsData) == false { continue }
             for other in Set(sides.here.liveTasks(of: service.ID).compactMap(\.NodeID)).sorted() where other != node {
                 obstacles.append(
                     "service \(service.name) writes to folders of node \(sides.here.hostname(other)): move it and them "

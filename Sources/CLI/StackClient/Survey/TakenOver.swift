@@ -17,7 +17,7 @@ package struct TakenOver: Codable, Hashable, Sendable {
     package var volumes: [String: String] = [:]
     /// The name that the container's image has here.
     package var image: String
-    /// Whether it stays on the node of its bound folders.
+    /// Whether it stays on the node of its binds. Read-only ones count, because another node may have an outdated copy.
     package var isSticky = false
     /// Whether its container had ended, so that it has no replicas until it changes.
     package var isIdle = false
@@ -54,7 +54,7 @@ package struct TakenOver: Codable, Hashable, Sendable {
             }
         }
         service.spec.task.container.mounts = mounts
-        if isSticky, service.spec.labels[OwnLabel.sticky.name] == nil, mounts.contains(where: \.bindsData) {
+        if isSticky, service.spec.labels[OwnLabel.sticky.name] == nil, mounts.contains(where: { $0.dataPath != nil }) {
             service.spec.labels[OwnLabel.sticky.name] = "true"
         }
         if keepsImage { (service.spec.task.container.image, service.build, service.looksUpImage) = (image, nil, false) }

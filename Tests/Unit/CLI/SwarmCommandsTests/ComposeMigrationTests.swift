@@ -102,6 +102,13 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         #expect(service.spec.labels["swarm.sticky"] == "true")
     }
 
+    @Test(arguments: [("./nginx.conf:/etc/nginx.conf:ro", true), ("/etc/localtime:/etc/localtime:ro", false)])
+    func aReadOnlyBindOfTheProjectKeepsItsServiceOnTheNode(bind: String, isSticky: Bool) throws {
+        let plan = try ComposeMachine().plan(ComposeMachine.shop.replacing("./uploads:/uploads", with: bind))
+        let service = try plan.compose.stack(plan.stacks[0], pin: nil).services[0]
+        #expect(service.spec.isSticky == isSticky)
+    }
+
     @Test(arguments: [
         ("    ports", "    mem_limit: 50m\n    ports", "mem_limit"), ("127.0.0.1:5432", "5432", "ports"),
         (#""data:/data""#, #""data:/data", "./conf:/conf:ro""#, "volumes./conf"),
