@@ -28,15 +28,13 @@ extension ServiceSpec {
     public var localVolumeTie: VolumeTie {
         if let label = labels[SlotHomes.label] { return label == "true" ? .firm : .none }
         guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService else { return .none }
-        if labels[Rebalance.label] != nil {
-            // An edition sets the label too, but never for the writer of a named volume. Others keep their data.
-            if task.container.mounts.contains(where: { $0.folderName != nil && !$0.readOnly }) { return .none }
-            if !hasDefaultRebalance { return .preferred }
-        }
-        return replicas > 1 ? .preferred : .firm
+        guard replicas > 1 else { return .firm }
+        // Rebalancing frees the writers of a named volume, except for databases. No edition sets the label for those.
+        guard labels[Rebalance.label] != nil, !task.container.runsDatabaseServer else { return .preferred }
+        return task.container.mounts.contains { $0.folderName != nil && !$0.readOnly } ? .none : .preferred
     }
 
-    /// The value of ``Rebalance/label`` that an edition fills in. It loosens no tie, since the user has not asked for it.
+    /// The value of ``Rebalance/label`` that an edition fills in. It moves no task that mounts a local volume.
     public static let defaultRebalance = "2m"
     public var hasDefaultRebalance: Bool { labels[Rebalance.label] == Self.defaultRebalance }
 

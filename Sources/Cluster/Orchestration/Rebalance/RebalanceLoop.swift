@@ -57,8 +57,8 @@ public struct RebalanceLoop: HandoverLoop {
         if due > now { return due }
         looks[service.id] = now
         let isIdle = !service.isRollingOut && !service.isUpdatePaused && !tables.wouldFailAgain(service, now: now)
-        let hasData =
-            tables.handsOnVolumes(service) || service.spec.hasDefaultRebalance && service.spec.volumeTie != .none
+        let keepsVolumes = service.spec.hasDefaultRebalance || service.spec.task.container.runsDatabaseServer
+        let hasData = tables.handsOnVolumes(service) || keepsVolumes && service.spec.volumeTie != .none
         // Check periodically: other services' tasks may free up room without waking this service.
         guard isIdle, !hasData,
             StoredFeature.refusal(of: [.rebalance], in: tables) == nil,

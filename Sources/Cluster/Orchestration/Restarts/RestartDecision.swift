@@ -68,13 +68,13 @@ enum RestartDecision: Hashable {
     }
 
     /// Failures within the window, measured in time during which a task was meant to run. Restart delays do not count,
-    /// or a long backoff would reset itself.
+    /// or a long backoff would reset itself. A power cut or a reboot is no failure of the program.
     private static func failuresInARow(_ ended: [ClusterTask]) -> Int {
         var count = 0
         var age = Duration.zero
         for task in ended.reversed() {
             if age > OrchestrationLimits.failureWindow { break }
-            if task.status.state != .complete { count += 1 }
+            if task.status.state != .complete, !task.endedWithItsMachine { count += 1 }
             age += task.runningTime
         }
         return count

@@ -75,10 +75,10 @@ extension ServiceValidation {
         }
     }
 
-    /// Whether only its replica count ties a service with a canary to its volume: it has no task, or has had both before.
-    /// Users and the autoscaler can then scale it freely, and an update with a single task pauses before its trial.
+    /// Whether only its replica count ties a service with a canary to its volume: it has no task, rebalances, or has had
+    /// both before. Users and the autoscaler can then scale it freely, and an update with a single task pauses before its trial.
     private static func isOnlyScaled(_ spec: ServiceSpec, _ existing: Service?) -> Bool {
-        spec.mode == .replicated(0)
+        spec.mode == .replicated(0) || spec.labels[Rebalance.label] != nil
             || [existing?.spec, existing?.previousSpec].contains { former in
                 guard var former, former.canary != nil else { return false }
                 former.mode = spec.mode

@@ -157,6 +157,28 @@ import Testing
         #expect(try world.run(.rebalance).wakeAt == end + .seconds(600))
     }
 
+    @Test(arguments: [("postgres", false), ("cache", true)])
+    func aDatabaseDoesNotLeaveItsVolumesByItself(program: String, isMoved: Bool) throws {
+        let (begun, web) = try crowded(.stopFirst) {
+            $0.labels = [Rebalance.label: "10m"]
+            $0.task.container.command = [program]
+            $0.task.container.mounts = [
+                Mount(
+                    source: .volume(name: "data", copiesImageContent: true, definition: VolumeDefinition()),
+                    target: "/data")
+            ]
+        }
+        var world = begun
+        // A stored rebalance shows that all nodes can read one.
+        var other = try world.service("other", mode: .replicated(0))
+        other.rebalance = Rebalance(state: .completed, startedAt: .zero, message: "")
+        try world.apply([.update(.service(other), bySpec: false)])
+        world.wait(.seconds(600))
+        try world.run(.rebalance)
+        let isBegun = try world.stored(web).rebalance != nil
+        #expect(isBegun == isMoved)
+    }
+
     /// Otherwise a running task would be moved to the same bad node again and again.
     @Test func aStoppedRebalanceIsRetriedAfterANodeChangeOrABackoff() throws {
         let (begun, web) = try crowded(.stopFirst) { $0.labels = [Rebalance.label: "10m"] }

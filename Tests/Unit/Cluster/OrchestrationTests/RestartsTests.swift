@@ -184,6 +184,27 @@ import Testing
         #expect(delays == [5, 5, 5, 10, 20, 40])
     }
 
+    @Test(arguments: [TaskCause.containerLost, .machineShutdown])
+    func aLostMachineAddsNothingToTheBackoff(cause: TaskCause) throws {
+        var world = try World()
+        let web = try world.service { $0.task.restart.delay = .seconds(5) }
+        try world.run(.replicas)
+        var delays: [Int64] = []
+        for end in [TaskCause](repeating: cause, count: 5) + [TaskCause](repeating: .nonZeroExit, count: 4) {
+            var status = TaskStatus(state: end == .machineShutdown ? .shutdown : .failed, timestamp: world.now)
+            status.cause = end
+            let task = try #require(world.active(web).first)
+            try world.apply([.observeTask(task.id, status)])
+            let now = world.now
+            try world.run(.restarts)
+            let next = try #require(world.active(web).first?.notBefore)
+            delays.append((next - now).wholeMilliseconds / 1000)
+            world.now = next
+            try world.run(.restarts)
+        }
+        #expect(delays == [5, 5, 5, 5, 5, 5, 5, 5, 10])
+    }
+
     @Test func backingOffReachesTheCeilingAndStaysThere() throws {
         var world = try World()
         let web = try world.service { $0.task.restart.delay = .zero }

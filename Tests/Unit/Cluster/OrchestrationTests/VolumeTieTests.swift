@@ -165,7 +165,7 @@ import Testing
         try tell(&world, 1)
         let free = [
             try database(&world, "told") { $0.labels = [SlotHomes.label: "false"] },
-            try database(&world, "moving") { $0.labels = [Rebalance.label: "10m"] },
+            try database(&world, "moving", replicas: 2) { $0.labels = [Rebalance.label: "10m"] },
             try database(&world, "share", definition: VolumeDefinition(options: ["type": "nfs"])),
             try database(&world, "mounted", volume: "nas"),
             try database(&world, "new", volume: "new"),
@@ -175,6 +175,30 @@ import Testing
         for service in free {
             #expect(world.active(service).contains { $0.nodeID == world.nodeIDs[1] }, "\(service.spec.name)")
         }
+    }
+
+    @Test(arguments: ["2m", "120s", "10m"], [false, true])
+    func aSingleReplicaThatRebalancesWaitsForItsVolume(pause: String, isReadOnly: Bool) throws {
+        var world = try World(nodes: 2)
+        try drain(&world, 0)
+        try tell(&world, 0, volume())
+        try tell(&world, 1)
+        let db = try database(&world) {
+            $0.labels = [Rebalance.label: pause]
+            $0.task.container.mounts[0].readOnly = isReadOnly
+        }
+        try settle(&world)
+        #expect(world.active(db).map(\.nodeID) == [nil])
+    }
+
+    @Test(arguments: ["2m", "120s"], [("postgres", VolumeTie.preferred), ("cache", .none)])
+    func rebalancingUntiesSeveralWritersUnlessTheyAreDatabases(pause: String, row: (String, VolumeTie)) throws {
+        var world = try World(nodes: 2)
+        let service = try database(&world, replicas: 2) {
+            $0.labels = [Rebalance.label: pause]
+            $0.task.container.command = [row.0]
+        }
+        #expect(world.tables.volumeTie(of: service) == row.1)
     }
 
     @Test func aNodeThatIsRemovedIsNotWaitedFor() throws {
