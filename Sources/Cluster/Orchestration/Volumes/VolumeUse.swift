@@ -13,7 +13,7 @@ public struct VolumeUse {
         public let volume: String
         /// The consequences, for the user.
         public var notes: [String] = []
-        /// The slot's other mounts whose data is not on the node. The task waits until they have a choice too.
+        /// The slot's other mounts whose data is not on the node, or in doubt. The task waits for their choices too.
         public var openTargets: [String] = []
     }
 
@@ -40,9 +40,14 @@ public struct VolumeUse {
         if mount.pattern == nil, mount.binding?.kind == .proposed, source?.volume.name != name { name = "\(id)" }
         if name.isEmpty { name = source?.volume.name ?? "\(id)" }
         var outcome = Outcome(node: node, volume: name)
-        outcome.openTargets = siblings.filter { $0.place(in: tables)?.id != node.id }.map(\.target)
+        let doubted = doubtedVolumes
+        func volume(of mount: SlotMount) -> String { mount.binding?.volume ?? mount.name(on: node) }
+        outcome.openTargets = SlotMount.all(of: mount.service, in: tables).filter {
+            $0.slot == mount.slot && volume(of: $0) != volume(of: mount)
+                && (doubted.contains(volume(of: $0)) || $0.binding != nil && $0.place(in: tables)?.id != node.id)
+        }.map(\.target)
         let lost = lostWriters(of: source)
-        if isChosen(source, on: node) {
+        if isChosen(source, on: node), !doubted.contains(volume(of: mount)) {
             // The former task's node may have been lost since the choice.
             if isForced { overrule(lost, &outcome) }
             return outcome
@@ -79,6 +84,12 @@ public struct VolumeUse {
         // While the slot's own node is unheard, its task's status is that of the backup.
         let home = unheard.contains { $0.id == mount.binding?.node } ? nil : mount.binding?.node
         return rule.hasRun(sinceRestoreOf: unheard, on: home) ? nil : unheard.first { rule.fits($0.id) }
+    }
+
+    /// The volumes for which the slot's next task awaits unheard nodes. Its status names only the first.
+    private var doubtedVolumes: [String] {
+        let waiting = tables.tasks(in: mount.key).first { $0.isActive && $0.isUnassigned }
+        return waiting.flatMap { tables.slotData(of: $0, VolumeUsers(tables)) }?.doubted ?? []
     }
 
     /// The tasks on nodes out of reach that may still write to the slot's data, or to the chosen one.

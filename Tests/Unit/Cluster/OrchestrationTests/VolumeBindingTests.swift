@@ -850,6 +850,36 @@ extension VolumeBindingTests {
         try expect(.runs(0, moved))
     }
 
+    /// Node 2 stays unheard. With `isBound`, the backup is from after the first start with both mounts.
+    @Test(arguments: [true, false])
+    mutating func `After a restore, a choice ends the wait only for its own mount`(isBound: Bool) throws {
+        try world.update(db) { $0.task.container.mounts += [TransferWorld.mount("wal")] }
+        let volumes = isBound ? [volume(first), volume(foreign, name: "wal")] : []
+        if isBound {
+            try report(0, volumes)
+            try world.task(of: try world.stored(db), on: nodes[0], .running) {
+                $0.status.container = ContainerStatus(containerID: "c")
+            }
+            try settle()
+        }
+        world.wait(.seconds(1))
+        try restoreCluster()
+        try report(0, volumes)
+        try report(1, [])
+        try end()
+        for (number, open) in [["/vwal"], []].enumerated() {
+            try expect(.waits(.volumeMissing))
+            #expect(try newest().status.causeSubject == ["data", "wal"][number])
+            let mount = SlotMount.all(of: try world.stored(db), in: world.tables)[number]
+            let outcome = try VolumeUse(mount, isForced: true, in: world.tables, now: world.now)
+                .choose(mount.candidates(in: world.tables).first, id: HandoverID(value: 50 + UInt128(number)))
+            #expect(outcome.openTargets == open)
+            try world.apply(outcome.changes)
+        }
+        try settle()
+        #expect(try newest().nodeID != nil)
+    }
+
     @Test mutating func theFirstTaskAfterARestoreEndsItsMark() throws {
         try startRecorded(.database)
         try restoreCluster()

@@ -6,10 +6,11 @@ import Primitives
 extension DataRule {
     /// Why a task waits after the cluster was restored: its data may have gone to a node that has not reported yet.
     ///
-    /// - Parameter canChoose: whether `volume use` can end the wait.
+    /// - Parameters:
+    ///   - bindings: the slot's bindings that no user has chosen.
+    ///   - canChoose: whether `volume use` can end the wait.
     func doubt(about bindings: [VolumeBinding], canChoose: Bool = true) -> VolumeWait.Reason? {
-        guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
-            bindings.allSatisfy({ $0.choice == nil })
+        guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max()
         else { return nil }
         let home = bindings.first?.node
         if hasRun(sinceRestoreOf: unheard, on: home) { return nil }

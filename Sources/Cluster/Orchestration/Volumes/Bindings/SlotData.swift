@@ -15,6 +15,8 @@ struct SlotData {
     var isShared = false
     /// The bindings whose data the slot goes on without, although no user has given it up.
     var lost: [VolumeBinding] = []
+    /// The volumes whose newest data may be on a node that has not reported since the cluster was restored.
+    var doubted: [String] = []
 
     var hasChoice: Bool { bindings.contains { $0.choice != nil } }
 }
@@ -96,16 +98,24 @@ private struct SlotPass {
         }
         if let stray { wait(stray.volume, .scattered(Set(data.bindings.map(\.node)).map(rule.hostname))) }
         data.home = data.bindings.first?.node ?? data.home ?? (data.wait == nil ? place : nil)
-        // A database that the backup has never started may have got an anonymous volume after it.
-        let isFirst = task.spec.container.hasUnnamedDatabase && tables.lastContainer(in: TaskSlot(of: task)) == nil
-        if let reason = rule.doubt(about: data.bindings, canChoose: !mounts.isEmpty),
-            let volume = data.bindings.first?.volume
-                ?? mounts.map({ rule.name(of: $0, on: place) }).first(where: { !isShare($0) })
-                ?? (isFirst ? "without a name" : nil)
-        {
-            wait(volume, reason)
-        }
+        awaitUnheardNodes(for: mounts, on: place)
         return data
+    }
+
+    /// Waits for the nodes that may have newer data since a restore of the cluster. A user's choice ends that wait only
+    /// for the chosen mount.
+    private mutating func awaitUnheardNodes(for mounts: [Mount], on place: NodeID?) {
+        if data.hasChoice, isMutant("CHOICE_ENDS_ALL_DOUBT") { return }
+        let bound = data.bindings.filter { $0.choice == nil }
+        guard let reason = rule.doubt(about: bound, canChoose: !mounts.isEmpty) else { return }
+        let unbound = mounts.filter { !isTaken($0.bindingTarget) }.map { rule.name(of: $0, on: place) }
+        data.doubted = bound.map(\.volume) + unbound.filter { !isShare($0) }
+        if let volume = data.doubted.first { return wait(volume, reason) }
+        // A database that the backup has never started may have got an anonymous volume after it.
+        if !data.hasChoice, task.spec.container.hasUnnamedDatabase, tables.lastContainer(in: TaskSlot(of: task)) == nil
+        {
+            wait("without a name", reason)
+        }
     }
 
     /// A volume that is not with the slot's others. One that a user has chosen, or that another service shares, sets
