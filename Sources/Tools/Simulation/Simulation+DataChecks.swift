@@ -132,7 +132,7 @@ extension Simulation {
         let spec = service.spec
         for loss in service.dataLosses where !before.dataLosses.contains(loss) {
             trace("status: \(spec.name).\(loss.slot) goes on without \(loss.volume)")
-            guard !spec.task.isServer, !spec.isSticky, spec.standbyInterval == nil else { continue }
+            guard !spec.mode.isJob, !spec.task.isServer, !spec.isSticky, spec.standbyInterval == nil else { continue }
             for mount in spec.task.dataMounts(ofSlot: loss.slot)
             where mount.name ?? loss.volume == loss.volume && !facts.protected.contains(mount.database) {
                 dataChecker.note(.namedLoss, to: mount.database, at: now)

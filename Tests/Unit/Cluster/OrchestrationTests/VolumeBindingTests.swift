@@ -957,6 +957,21 @@ extension VolumeBindingTests {
         #expect(bindings.map(\.volume) == ["data", "0a1b"] && bindings.allSatisfy { $0.choice == nil })
     }
 
+    @Test(arguments: [true, false]) mutating func `A job that runs without the data is named`(isMissing: Bool) throws {
+        try startRecorded(.database)
+        if isMissing { try report([:]) }
+        let job = try world.service("dump", mode: .replicatedJob(completions: 2, concurrent: 2)) {
+            $0.task.container.mounts = mounts("data")
+        }
+        #expect(world.tables.warnings(ofLostVolumesOf: job.spec).count == (isMissing ? 1 : 0))
+        for slot: UInt64 in [1, 2] {
+            try world.task(of: job, slot: slot, on: nodes[0], .assigned)
+            try world.settle(.bindings)
+        }
+        let texts = try world.stored(job).recentLosses(at: world.now).map(\.text)
+        #expect(texts == (isMissing ? ["dump has run without the data that volume data had on node n1"] : []))
+    }
+
     @Test mutating func aLossIsNamedAfterOneFromAClockThatWasAhead() throws {
         try startRecorded(.nothing)
         var service = try world.stored(db)

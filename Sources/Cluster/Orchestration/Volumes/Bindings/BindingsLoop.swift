@@ -25,14 +25,17 @@ public struct BindingsLoop: ControlLoop {
         var changed: [ServiceID: Service] = [:]
         for id in agenda.take(touched(tables, changes), now: now) {
             watched[id] = nil
-            guard let former = tables.services[id], !former.spec.mode.isJob else { continue }
+            guard let former = tables.services[id], !former.spec.mode.isJob || former.hasVolumes else { continue }
             var (service, tasks) = (former, [ClusterTask]())
             var losses = DataLosses(of: former, tables, changes: changes ?? [], now: now)
             if service.spec.hasReplicaVolumes {
                 watched[id] = []
                 losses.noteReplicas()
             }
-            if service.spec.localVolumeTie == .firm || !service.volumeBindings.isEmpty {
+            if service.spec.mode.isJob {
+                watched[id] = []
+                losses.noteRuns()
+            } else if service.spec.localVolumeTie == .firm || !service.volumeBindings.isEmpty {
                 let known = users ?? VolumeUsers(tables)
                 users = known
                 guard

@@ -95,6 +95,18 @@ struct DataLosses {
         }
     }
 
+    /// Notes a job that runs without a volume's missing data, once for all its runs. Jobs have no bindings to wait for.
+    mutating func noteRuns() {
+        var names: Set<String> = []
+        for task in tables.tasks(of: service.id) where !task.status.state.isTerminal {
+            guard let node = task.nodeID.flatMap({ tables.nodes[$0] }) else { continue }
+            names.formUnion(tables.volumeNames(of: task, on: node))
+        }
+        for missing in names.sorted().compactMap(tables.missingData(named:)) {
+            note(missing.volume, of: 1, on: missing.node, since: now - OrchestrationLimits.dataLossRetention)
+        }
+    }
+
     /// - Parameter since: an entry from this time on is about the same loss. Nil for a loss that is noted only once,
     ///   with a change of the bindings.
     private mutating func note(_ volume: String, of slot: UInt64, on node: NodeID, since: Timestamp? = nil) {
@@ -121,7 +133,8 @@ extension Service {
                 loss.isUnreported
                 ? "whatever it may have written to its \(loss.isFolder ? "bound folder" : "anonymous volume") at \(loss.volume)"
                 : "the data that volume \(loss.volume) had"
-            return (loss.time, "\(spec.name).\(loss.slot) has gone on without \(data) on \(place)")
+            let subject = spec.mode.isJob ? "\(spec.name) has run" : "\(spec.name).\(loss.slot) has gone on"
+            return (loss.time, "\(subject) without \(data) on \(place)")
         }
     }
 }

@@ -86,9 +86,21 @@ extension ClusterTables {
         }
     }
 
+    /// A slot's binding of that name whose data no node reports, and which no user has given up or replaced.
+    func missingData(named name: String) -> VolumeBinding? {
+        let reports = holders(ofVolume: name).compactMap { ownVolume(name, on: $0.id) }
+        return services.sorted.filter { $0.spec.localVolumeTie == .firm }.flatMap(\.volumeBindings).first { binding in
+            binding.volume == name && binding.choice == nil && !isRemoved(binding) && successor(of: binding) == nil
+                && !reports.contains { $0.isOffered || $0.identity.continues(binding.identity) }
+        }
+    }
+
     /// Names the spec's volumes that the cluster remembers and no node has, for the client that deploys it.
     public func warnings(ofLostVolumesOf spec: ServiceSpec) -> [String] {
         spec.task.container.mounts.compactMap(\.folderName).compactMap { name in
+            if spec.mode.isJob, missingData(named: name) != nil {
+                return "the data of volume \(name) is missing, and a job does not wait for it: \(spec.name) runs without it"
+            }
             let lost = lostVolumes(named: name)
             guard let record = lost.first(where: \.isProtected) ?? lost.first, holders(ofVolume: name).isEmpty else {
                 return nil
