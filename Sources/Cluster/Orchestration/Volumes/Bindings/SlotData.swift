@@ -106,7 +106,7 @@ private struct SlotPass {
     /// for the chosen mount.
     private mutating func awaitUnheardNodes(for mounts: [Mount], on place: NodeID?) {
         if data.hasChoice, isMutant("CHOICE_ENDS_ALL_DOUBT") { return }
-        let bound = data.bindings.filter { $0.choice == nil }
+        let bound = data.stored.filter { $0.choice == nil }
         guard let reason = rule.doubt(about: bound, canChoose: !mounts.isEmpty) else { return }
         let unbound = mounts.filter { !isTaken($0.bindingTarget) }.map { rule.name(of: $0, on: place) }
         data.doubted = bound.map(\.volume) + unbound.filter { !isShare($0) }
