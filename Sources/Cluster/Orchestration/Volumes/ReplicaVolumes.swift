@@ -19,15 +19,17 @@ struct ReplicaWait {
     ) {
         let isDown = home.status.state == .down
         let isShutDown = home.status.cause == .shutDown && !isMutant("SHUTDOWN_TAKEN_FOR_LOSS")
-        guard isDown ? isShutDown || isMutant("LOST_NODE_AWAITED") : home.spec.availability == .drain else {
-            return nil
-        }
+        // After a restore of the cluster, the node may still run the replica while it looks for the managers.
+        let isStranded = home.status.state == .disconnected && !isMutant("STRANDED_NODE_LEFT")
+        let isDrained = !isDown && home.spec.availability == .drain
+        guard isDown ? isShutDown || isMutant("LOST_NODE_AWAITED") : isDrained || isStranded else { return nil }
         let own = task.slotVolumes.compactMap(home.volumes.named).filter { tables.isOwn($0, of: home.id) }
         let isMoving = tables.transfers.contains { move in
             move.phase.isMoving && move.source == home.id && own.contains { move.volumes.contains($0.name) }
         }
-        let place = "its volumes are on node \(home.hostname), which \(isDown ? "was shut down" : "is drained")"
-        if isMoving, !isDown {
+        let state = isDown ? "was shut down" : isDrained ? "is drained" : "is disconnected"
+        let place = "its volumes are on node \(home.hostname), which \(state)"
+        if isMoving, isDrained {
             (text, end) = (place + "; it starts once they have moved", nil)
             return
         }

@@ -38,6 +38,17 @@ import Testing
         #expect(test.places(members) == [0, 1] && test.created.count == 2)
     }
 
+    @Test mutating func `An update waits for a node that has yet to find the restored managers`() throws {
+        let members = try members()
+        try test.apply([.observeNode(test.ids[1], NodeStatus(state: .disconnected, since: test.world.now), nil)])
+        try test.update(members) { ($0.task.container.environment, $0.update.parallelism) = (["A=1"], 0) }
+        try test.play(for: 30)
+        #expect(test.world.active(members).contains { $0.status.error.contains("which is disconnected") })
+        try test.set(1, isDown: false)
+        try test.play(for: 30)
+        #expect(test.places(members) == [0, 1] && test.created.count == 2)
+    }
+
     @Test mutating func theWaitEndsAfterTenMinutes() throws {
         let members = try members()
         try stop(1)
