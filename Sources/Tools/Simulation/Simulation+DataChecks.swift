@@ -89,7 +89,6 @@ extension Simulation {
                 let spec = tables.services[task.serviceID]?.spec
                 let isProtected = task.spec.isServer || spec?.isSticky == true || spec?.standbyInterval != nil
                 for mount in task.dataMounts {
-                    waits.lastNodes[mount.database] = task.nodeID
                     let awaited = agents.filter { agent in
                         guard let node = tables.nodes[agent.id], let restoredAt = node.description?.restoredAt else {
                             return true

@@ -1,6 +1,7 @@
 import AgentCore
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 /// Services in the network namespaces of others, their operators, and the checks of their containers.
@@ -33,8 +34,24 @@ extension Simulation {
             guard let mode = tables.service(named: name)?.spec.mode,
                 service.spec.task.container.mounts.isEmpty || mode == .replicated(1)
             else { return [.delete(.service(service.id), version: nil)] }
-            return mode == service.spec.mode ? [] : update(service) { $0.mode = mode }
+            return mode == service.spec.mode ? gathering(service, tables) : update(service) { $0.mode = mode }
         }
+    }
+
+    /// Follows the advice of a sidecar that waits apart from another one: moves its volume to that one's node.
+    private func gathering(_ sidecar: Service, _ tables: ClusterTables) -> [Change] {
+        let places = tables.tasks.sorted.filter {
+            $0.spec.networkOwner == sidecar.spec.task.networkOwner && $0.serviceID != sidecar.id && $0.status.isServing
+        }.flatMap(\.volumeBindings).map(\.node)
+        guard isCalm, let own = sidecar.volumeBindings.first, let place = places.first, place != own.node,
+            tables.tasks(of: sidecar.id).contains(where: { $0.status.cause == .volumeNodeUnavailable }),
+            !tables.transfers.contains(where: \.phase.isMoving),
+            let move = try? VolumeMoves.start(
+                own.volume, from: own.node, to: place, bytesPerSecond: 0, isForced: false,
+                id: TransferID(value: UInt128(1_000 + nextValue())), in: tables, now: time)
+        else { return [] }
+        trace("operator: volume move \(own.volume) \(place)")
+        return [.update(.cluster(move.cluster), bySpec: false)]
     }
 
     /// Describes a sidecar at rest that is not alone in a running task of its owner; nil if there is none.

@@ -14,8 +14,6 @@ struct WaitFacts {
     var unheard: Set<NodeID> = []
     /// The databases that have started a task from after the restore.
     var resumed: Set<String> = []
-    /// The node that has got each database's last task.
-    var lastNodes: [String: NodeID] = [:]
 }
 
 /// Tells ``WaitChecker`` what waits, and finds the reasons on the workers' disks. It calls none of the product's rules.
@@ -93,15 +91,21 @@ extension Simulation {
             if let reason = reason(toWait: task, at: mount, latest: latest, among: places, tables) { return reason }
             homes.formUnion(latest.map(\.node))
         }
+        // The sidecars of one task need their volumes on one node too.
+        let others = tables.services.sorted.filter { $0.id != service.id && $0.spec.task.networkOwner != nil }
+            .filter { $0.spec.task.networkOwner == task.spec.networkOwner }.flatMap(\.volumeBindings).map(\.node)
+        if !homes.isEmpty, others.contains(where: { !homes.contains($0) }) { return .scattered }
         return homes.count > 1 && task.dataMounts.count > 1 && badDay.hasBegun ? .scattered : nil
     }
 
-    /// A replica without `x-sticky` waits only for a node that has one of its volumes, and is away on purpose.
+    /// A replica without `x-sticky` waits only for a node that has one of its volumes, and is away on purpose or has
+    /// yet to find the restored managers.
     private func reason(toWaitAsReplica task: ClusterTask, _ tables: ClusterTables) -> WaitChecker.Reason? {
         let holders = task.dataMounts.flatMap { places(of: $0.database) + lostPlaces(of: $0.database) }
         let isAwaited = holders.compactMap { tables.nodes[$0.node] }.contains { node in
             node.status.state == .down
-                ? node.status.cause == .shutDown && !isInTouch(node.id) : node.spec.availability == .drain
+                ? node.status.cause == .shutDown && !isInTouch(node.id)
+                : node.spec.availability == .drain || waits.unheard.contains(node.id)
         }
         return isAwaited ? .nodeAway : nil
     }
@@ -115,10 +119,7 @@ extension Simulation {
         }
         let choice = choices.first
         if let choice, isAway(choice.node, tables) { return .nodeAway }
-        // A node that was removed before it answered may have run its task on the chosen data.
-        if let choice, tables.nodes[choice.node] == nil, waits.lastNodes[mount.database] == choice.node {
-            return .dataMissing
-        }
+        if choices.contains(where: { isMissing($0, tables) }) { return .dataMissing }
         // A task that the managers cannot reach may create the volume, or write to the data that an operator has left.
         if choice != nil || dueContent(of: mount, task)?.writes.isEmpty != false {
             let isUnsettled = tables.tasks.sorted.contains { other in
@@ -140,6 +141,18 @@ extension Simulation {
             place.folder.isOriginal && latest.contains { $0.folder.content.origin == place.folder.content.origin }
         }
         return namesakes.count > 1 && badDay.hasBegun ? .branches : nil
+    }
+
+    /// Whether the data that an operator has chosen is gone. Only the operator may choose other data in its stead. A
+    /// node that was removed before it answered may have run a task on the chosen data, even on an empty volume.
+    private func isMissing(_ chosen: VolumeBinding, _ tables: ClusterTables) -> Bool {
+        guard tables.nodes[chosen.node] != nil else { return true }
+        guard let source = chosen.choice?.source, !source.isEmpty else { return false }
+        return agent(chosen.node)?.volumes.sorted.contains { folder in
+            guard folder.isComplete, let identity = folder.identity else { return false }
+            return identity.continues(chosen.identity)
+                || folder.volume.name == source && chosen.identity.continues(identity)
+        } != true
     }
 
     /// Whether a task may wait for data that no node has as a volume of its own.

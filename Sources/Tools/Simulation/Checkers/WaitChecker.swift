@@ -13,7 +13,7 @@ struct WaitChecker {
         case renamed
         /// Several nodes have the data, each with a history of its own.
         case branches
-        /// An operator has put the volumes of one task on different nodes.
+        /// An operator has put the volumes of one task on different nodes, or two sidecars have created theirs apart.
         case scattered
         /// The service whose network a sidecar uses does not exist.
         case ownerMissing
