@@ -127,6 +127,7 @@ public final class Simulation {
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }
         if options.isOfTakeovers { planSourceLoss() }
+        if Self.trapSeeds.contains(options.seed), !agents.isEmpty, !options.isOfTakeovers { planTraps() }
         if options.ailments > 0 { planSickness() }
         if options.fullDataDisks > 0 { planFullDisks() }
         if options.deployments > 0 { planDeployments() }

@@ -53,6 +53,7 @@ struct OwnAssignments: Hashable, Sendable {
         order.peerPrivateAddress = peer?.contact?.privateAddress ?? ""
         if id == transfer.source { order.standIns = tables.standIns(for: transfer) }
         if id == transfer.target { order.marks = peer?.marks(for: transfer) ?? [] }
+        if id == transfer.target, tables.withholdsDeletion(after: transfer) { order.transfer.phase = .switched }
         add(.volume(.transfer(order)))
     }
 }
@@ -112,7 +113,11 @@ extension ClusterTables {
             if !isMutant("STANDBY_UNFENCED"), task.desiredState == .running, awaitsLease(task) {
                 $0.desiredState = .ready
             }
-            if task.desiredState == .running, awaitsRecord(task) { $0.desiredState = .ready }
+            // The state may show a node's removal before its session ends. That node's data would get no record.
+            let isRemoved = task.status.state < .starting && task.nodeID.map { nodes[$0] == nil } == true
+            if task.desiredState == .running, awaitsRecord(task) || isRemoved && !isMutant("STARTED_ON_REMOVED_NODE") {
+                $0.desiredState = .ready
+            }
             if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
                 // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
                 $0.rivals = spec == nil ? [ServiceID(value: 0)] : rivals(of: task.serviceID)
@@ -233,9 +238,11 @@ extension ClusterTables {
                 && (before.description?.volumes == after.description?.volumes
                     || !tasks(on: after.id).contains(where: \.mayAwaitRecord))
             let refreshed = transfers.filter { $0.target == after.id && before.marks(for: $0) != after.marks(for: $0) }
-            let affected = refreshed.map(\.source) + (isSame ? [] : [after.id])
+            let finished = transfers.filter { $0.phase == .finished }
+            let affected = (refreshed + finished).map(\.source) + (isSame ? [] : [after.id])
             return affected.isEmpty ? .nobody : .some(Set(affected))
-        case (.node(let node), nil), (nil, .node(let node)): return node.manager == nil ? .nobody : .everybody
+        case (.node(let node), nil), (nil, .node(let node)):
+            return node.manager == nil && !transfers.contains { $0.phase == .finished } ? .nobody : .everybody
         case (.service(let before), .service(let after)):
             if before.spec.sharesVolumes != after.spec.sharesVolumes { return .everybody }
             // The nodes with its standby copies keep its images.

@@ -18,20 +18,23 @@ struct DrainBudget: Sendable {
     }
 
     /// Whether the task has to keep running. If not, the caller stops it, and it counts as away.
-    mutating func delays(_ task: ClusterTask, _ tables: ClusterTables, now: Timestamp) -> Bool {
+    ///
+    /// - Parameter hasTurn: the task's move is switching. Other replicas that are about to stop wait for that move, so
+    ///   it must not wait for them.
+    mutating func delays(_ task: ClusterTask, hasTurn: Bool = false, _ tables: ClusterTables, now: Timestamp) -> Bool {
         guard !isMutant("DRAIN_BUDGET_IGNORED"), let (service, budget) = tables.drainBudget(of: task) else {
             return false
         }
         let slot = TaskSlot(of: task)
-        let away = tables.absentReplicas(of: service, besides: slot, leaving: leaving)
+        let away = tables.absentReplicas(of: service, besides: slot, leaving: leaving, hasTurn: hasTurn)
         if away.count >= budget {
             let start = min(since[task.id] ?? now, now)
             since[task.id] = start
-            // Each replica that moves gets the whole time.
+            // Each other replica that moves gets the whole time.
             let members = tables.members(with: service).map(\.id)
             let moves = tables.transfers.filter { move in
                 [.switching, .switched, .finished].contains(move.phase)
-                    && move.slots.contains { members.contains($0.service) }
+                    && move.slots.contains { members.contains($0.service) } && !move.slots.contains(.init(of: task))
             }
             let limit = away.isReturning ? DrainDelay.startTimeout : DrainDelay.timeout
             if moves.reduce(start, { max($0, $1.since.past(at: now)) }) + limit > now { return true }
@@ -39,6 +42,8 @@ struct DrainBudget: Sendable {
         leaving.insert(slot)
         return false
     }
+
+    func hasDelayed(_ task: ClusterTask) -> Bool { since[task.id] != nil }
 }
 
 extension ClusterTables {
@@ -70,8 +75,10 @@ extension ClusterTables {
     /// - Parameters:
     ///   - leaving: further slots that are about to stop.
     ///   - successor: the prepared task of `own`. Slots with a younger one wait for it, and so count as present.
+    ///   - hasTurn: all slots that still serve wait for `own`, and so count as present.
     func absentReplicas(
-        of service: Service, besides own: TaskSlot?, leaving: Set<TaskSlot> = [], before successor: ClusterTask? = nil
+        of service: Service, besides own: TaskSlot?, leaving: Set<TaskSlot> = [], before successor: ClusterTask? = nil,
+        hasTurn: Bool = false
     ) -> (count: Int, isReturning: Bool) {
         func goesFirst(_ task: ClusterTask) -> Bool {
             guard task.awaitsPredecessor else { return false }
@@ -89,7 +96,7 @@ extension ClusterTables {
                 // successor is the drain's, and waits for this budget itself.
                 let isClaimed = tasks.contains(where: goesFirst) && !serving.contains(where: isDrained)
                 let isLeaving = moving.contains(slot.key) || leaving.contains(slot)
-                if !serving.isEmpty, !isClaimed, !isLeaving {
+                if !serving.isEmpty, hasTurn ? !leaving.contains(slot) : !isClaimed && !isLeaving {
                     present += 1
                 } else if isLeaving || tasks.contains(where: isOnItsWay) {
                     isReturning = true

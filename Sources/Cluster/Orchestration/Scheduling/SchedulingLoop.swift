@@ -68,6 +68,10 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 batch.explain(task, "it waits for the end of `swarmctl stack restore \(restored)`", now: now)
                 return false
             }
+            if tables.awaitsSwitch(task) {
+                batch.explain(task, "it has a new volume, and waits until the others have moved", now: now)
+                return false
+            }
             if let text = tables.recoveryWait(of: task) {
                 batch.explain(task, text, now: now)
                 return false

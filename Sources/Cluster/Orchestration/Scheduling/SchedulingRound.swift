@@ -312,10 +312,18 @@ struct SchedulingRound {
         return true
     }
 
-    /// A task on another node that must end before this one gets the data that a user has chosen. That node may have
-    /// been lost since the choice. On the task's own node, the agent keeps the two apart.
+    /// A task on another node that must end before this one gets the data that a user has chosen, or the same data
+    /// under another name. On the task's own node, the agent keeps the two apart.
     private mutating func formerWriter(before task: ClusterTask) -> FormerWriter? {
-        guard let data = slotData[task.id], data.hasChoice else { return nil }
+        guard let data = slotData[task.id] else { return nil }
+        // `RestartsLoop` holds back only the tasks that are not to run yet.
+        if task.desiredState == .running {
+            var bound = task
+            (bound.nodeID, bound.volumeBindings) = (homes[task.id], data.bindings)
+            if let lost = tables.lostPredecessor(of: bound) { return lost }
+        }
+        // An anonymous volume that gets a name stays where it is, and has a choice only among the task's bindings.
+        guard data.stored.contains(where: { $0.choice != nil }) else { return nil }
         let lineages = Set(data.bindings.map(\.identity.lineage))
         for writer in tables.formerWriters(in: [.init(of: task)], of: lineages)
         where writer.node.id != homes[task.id] && !writer.task.isActive {

@@ -268,6 +268,12 @@ struct UpdatePass {
     /// Starts updating as many slots as the parallelism allows.
     private mutating func startBatch(_ random: inout SeededRandom) {
         var todo = progress.slots.filter(\.isUntouched)
+        // A move that is switching has given these slots their successors. They follow once it is decided.
+        let moving = todo.isEmpty || isMutant("VOLUME_CREATED_IN_SWITCH") ? [] : tables.switchingSlots(of: service.id)
+        if !moving.isEmpty {
+            todo.removeAll { moving.contains($0.key) }
+            progress.wake(at: now + OrchestrationLimits.drainBudgetInterval)
+        }
         if todo.isEmpty { return }
         if let other = tables.awaitedRollback(of: service, now: now) {
             progress.wake(at: now + OrchestrationLimits.rollbackOrderInterval)

@@ -57,6 +57,20 @@ extension ClusterTables {
         return verdict
     }
 
+    /// The nodes with the data of the volumes that a move has left on its source; nil if any of that is nowhere else.
+    func heirs(of move: VolumeTransfer) -> [Node]? {
+        guard !isMutant("MOVED_DATA_PRESUMED"), let source = nodes[move.source] else { return [] }
+        let left = move.volumes.compactMap(source.volumes.named).filter { $0.copy == nil }
+        let found = left.compactMap { heir(of: $0, besides: source.id)?.0 }
+        return found.count == left.count ? found : nil
+    }
+
+    /// Whether the source of a finished move keeps its volumes for now. It may get its order long after the move, so
+    /// the order holds only while the managers hear from a node with the data.
+    public func withholdsDeletion(after move: VolumeTransfer) -> Bool {
+        move.phase == .finished && heirs(of: move)?.allSatisfy(\.isHeard) != true
+    }
+
     /// The newest volume that has all the data of this one, and its node.
     private func heir(of volume: NodeVolume, besides own: NodeID) -> (Node, NodeVolume)? {
         let heirs = holders(ofVolume: volume.name).compactMap { node -> (Node, NodeVolume)? in

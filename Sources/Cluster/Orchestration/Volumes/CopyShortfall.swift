@@ -49,6 +49,15 @@ extension ClusterTables {
         }
     }
 
+    /// The slots that are bound to the transfer's volumes on its source; sorted.
+    func slots(boundTo transfer: VolumeTransfer) -> [VolumeTransfer.Slot] {
+        let slots = services.sorted.flatMap { service in
+            service.volumeBindings.filter { $0.node == transfer.source && transfer.volumes.contains($0.volume) }
+                .map { VolumeTransfer.Slot(service: service.id, number: $0.slot) }
+        }
+        return Set(slots).sorted()
+    }
+
     /// Whether the transfer's slots are bound to data that the node's volumes or copies do not continue.
     func isSuperseded(_ transfer: VolumeTransfer, on node: Node) -> Bool {
         let all = bindings(following: transfer)

@@ -72,7 +72,7 @@ public struct LeaseKeeper: Sendable {
         let stored = Dictionary(grouping: cluster.leases) { Tenant(node: $0.node, slot: $0.slot) }
         var sending: [Tenant: [VolumeTransfer]] = [:]
         for transfer in cluster.transfers where transfer.phase.isSending {
-            for slot in transfer.slots {
+            for slot in tables.writingSlots(of: transfer) {
                 sending[Tenant(node: transfer.source, slot: slot), default: []].append(transfer)
             }
         }
@@ -223,6 +223,18 @@ public struct LeaseKeeper: Sendable {
 }
 
 extension ClusterTables {
+    /// The transfer's slots, and those whose tasks are still stopping on its volumes, as a removed service's are.
+    fileprivate func writingSlots(of transfer: VolumeTransfer) -> Set<VolumeTransfer.Slot> {
+        guard let source = nodes[transfer.source], !isMutant("STOPPING_TASK_UNLEASED") else {
+            return Set(transfer.slots)
+        }
+        let stopping = tasks(on: source.id).filter { task in
+            !task.isActive && !task.isGone && task.slot > 0 && !task.isOfJob
+                && volumeNames(of: task, on: source).contains(where: transfer.volumes.contains)
+        }
+        return Set(transfer.slots + stopping.map(VolumeTransfer.Slot.init))
+    }
+
     /// Whether a task of the slot is to run on another node.
     fileprivate func runsElsewhere(_ slot: VolumeTransfer.Slot, than node: NodeID) -> Bool {
         slot.number > 0 && tasks(in: slot).contains { $0.desiredState == .running && $0.nodeID ?? node != node }

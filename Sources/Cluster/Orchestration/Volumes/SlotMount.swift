@@ -149,6 +149,7 @@ public struct VolumeCandidate: Sendable {
                 return transfer.id == copy.transfer && transfer.phase == .cancelled && !transfer.keepsCopy
             }
             return transfer.phase == .finished && transfer.source == node.id && transfer.volumes.contains(volume.name)
+                && !tables.withholdsDeletion(after: transfer)
         }
         guard !volume.isMounted, !isDoomed, volume.copy == nil || volume.copy?.dataTime != nil else { return nil }
         (self.node, self.volume) = (node, volume)

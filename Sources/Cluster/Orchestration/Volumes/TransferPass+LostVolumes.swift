@@ -54,6 +54,11 @@ extension TransferPass {
                     + "`swarmctl volume use` continues with it")
         }
         if source.status.state == .down { return failover(transfer, from: source, to: target, group, dataTime) }
+        if let restore = tables.cluster?.openRestore, restore.phase != .discarding,
+            restore.items.contains(where: { $0.data.node == source.id && transfer.volumes.contains($0.data.name) })
+        {
+            return transfer.with("\(loss): the copy takes over only if the restore of \(restore.stack) fails")
+        }
         guard source.isHeard, !runs else {
             return transfer.with("\(loss): the copy takes over once its tasks have ended")
         }

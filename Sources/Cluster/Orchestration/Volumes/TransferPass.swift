@@ -143,6 +143,10 @@ struct TransferPass {
             guard isOutdated || hasMovedOn else { return nil }
             return transfer.phase == .takenOver ? transfer : transfer.entering(.takenOver, at: now)
         }
+        // The source has not deleted its volumes yet, and their data is on no other node any more.
+        if transfer.phase == .finished, tables.heirs(of: transfer) == nil {
+            return transfer.entering(.takenOver, at: now)
+        }
         guard transfer.phase == .switched, isPromoted, target?.isHeard == true else { return transfer }
         for slot in transfer.slots {
             let active = tables.tasks(in: slot).filter(\.isActive)
@@ -243,8 +247,10 @@ struct TransferPass {
         where task.slot > 0 && !task.isOfJob && !task.status.state.isTerminal {
             // Later tasks that may run anywhere would be sent here and stopped again and again.
             let isTied = tables.services[task.serviceID]?.spec.localVolumeTie == .firm
+            // Leaders' clocks differ, but only an earlier task can have been prepared on the transfer's copy.
+            let isOnCopy = task.status.state == .ready && node.hasAnyCopy(for: transfer)
             let isSent =
-                task.meta.createdAt <= transfer.since.past(at: now)
+                isOnCopy && !isMutant("SUCCESSOR_LEFT_ON_TARGET") || task.meta.createdAt <= transfer.since.past(at: now)
                 || isTied && tables.home(of: task) ?? node.id != node.id
             guard isSent, tables.volumeNames(of: task, on: node).contains(where: transfer.volumes.contains) else {
                 continue

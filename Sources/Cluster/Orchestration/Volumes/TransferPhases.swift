@@ -19,7 +19,10 @@ extension TransferPass {
             return nil
         }
         var next = transfer
-        if !group.slots.isEmpty { next.slots = group.slots }
+        // A renamed service may have no task yet, and `volume use` finds the transfer only by its slots.
+        let isRenamed = transfer.slots.allSatisfy { tables.services[$0.service] == nil }
+        let slots = group.slots.isEmpty && isRenamed ? tables.slots(boundTo: transfer) : group.slots
+        if !slots.isEmpty { next.slots = slots }
         if source.status.state == .down { return failover(next, from: source, to: target, group, dataTime) }
         next.fault = ""
         if let interval = tables.standbyInterval(of: group) {
@@ -196,11 +199,19 @@ extension TransferPass {
         var next = transfer.with("")
         // A task that was placed on the source just before this phase follows too.
         next.slots = Set(transfer.slots + (group?.slots ?? []).filter { $0.number > 0 }).sorted()
-        if next.slots == transfer.slots, source.fault(of: transfer) == nil,
-            replace(tasks, on: source, by: target.id, &random)
-        {
-            next.since = now
+        guard next.slots == transfer.slots, source.fault(of: transfer) == nil,
+            let relieved = prepareSuccessors(of: tasks, on: source, at: target.id, &random)
+        else { return next }
+        // The drain may have ended, or other replicas may have gone, while the successors were prepared.
+        if transfer.isOfDrain, !isMutant("BUDGET_ASKED_ONCE") {
+            if source.spec.availability != .drain { return transfer.cancelled("", at: now) }
+            if relieved.contains(where: { budget.delays($0, hasTurn: true, tables, now: now) }) {
+                _ = hasPassed(OrchestrationLimits.drainBudgetInterval, since: now)
+                return next
+            }
         }
+        for task in relieved { batch.add(.update(task.desiring(.shutdown))) }
+        next.since = now
         return next
     }
 
@@ -227,31 +238,34 @@ extension TransferPass {
         {
             return obstacle
         }
-        guard hasPassed(OrchestrationLimits.moveTimeout, since: transfer.since) else { return nil }
+        let delay = tasks.contains(where: budget.hasDelayed) ? DrainDelay.startTimeout : .zero
+        let limit = OrchestrationLimits.moveTimeout + delay
+        guard hasPassed(limit, since: transfer.since) else { return nil }
         let waiting = tasks.first { $0.isActive && $0.isUnassigned }.map { ": \($0.status.error)" } ?? ""
-        return "the tasks have not changed nodes within \(OrchestrationLimits.moveTimeout.inWords)\(waiting)"
+        return "the tasks have not changed nodes within \(limit.inWords)\(waiting)"
     }
 
-    /// Gives each task on the source a successor, and stops them all once all successors are ready to start: the last
-    /// changes can be copied only after all of them have exited.
+    /// Gives each task on the source a successor. They stop together, because the last changes can be copied only
+    /// after all of them have exited.
     ///
-    /// - Returns: whether the tasks are stopped now.
-    private mutating func replace(
-        _ tasks: [ClusterTask], on source: Node, by target: NodeID, _ random: inout SeededRandom
-    ) -> Bool {
+    /// - Returns: the tasks to stop; nil if there are none, or a successor is not ready to start.
+    private mutating func prepareSuccessors(
+        of tasks: [ClusterTask], on source: Node, at target: NodeID, _ random: inout SeededRandom
+    ) -> [ClusterTask]? {
         let active = tasks.filter { $0.isActive && !$0.status.state.isTerminal }
         let leaving = active.filter { $0.nodeID == source.id }
-        // A slot has one prepared task at most. The loop that prepared these on the source does so again on the target.
+        // A slot has one prepared task at most. An update goes on with its own after the switch.
         let misplaced = leaving.filter(\.awaitsPredecessor)
         for task in misplaced { batch.add(.update(task.desiring(.remove))) }
-        if !misplaced.isEmpty { return false }
+        if !misplaced.isEmpty { return nil }
         var isPrepared = !leaving.isEmpty
         var seen: Set<VolumeTransfer.Slot> = []
         for task in leaving where seen.insert(.init(of: task)).inserted {
             let successors = active.filter { TaskSlot(of: $0) == TaskSlot(of: task) && $0.nodeID != source.id }
             let isRelieved = successors.contains {
                 $0.isUnassigned
-                    ? tables.canTakeOver($0, from: [task], now: now) : $0.nodeID == target && $0.status.state >= .ready
+                    ? tables.awaitsSwitch($0) || tables.canTakeOver($0, from: [task], now: now)
+                    : $0.nodeID == target && $0.status.state >= .ready
             }
             if isRelieved { continue }
             isPrepared = false
@@ -266,8 +280,27 @@ extension TransferPass {
             // Write the old task unchanged so that its version is checked: another loop may have replaced it.
             batch.add(.update(task), .create(.task(successor)))
         }
-        if isPrepared { for task in leaving { batch.add(.update(task.desiring(.shutdown))) } }
-        return isPrepared
+        return isPrepared ? leaving : nil
+    }
+}
+
+extension ClusterTables {
+    /// Whether the task gets no node until its slot's move is decided, because it has a new volume. It would create
+    /// that on the target, and a cancellation would leave the slot's volumes on two nodes.
+    func awaitsSwitch(_ task: ClusterTask) -> Bool {
+        guard !isMutant("VOLUME_CREATED_IN_SWITCH"),
+            let move = transfers.first(where: { $0.phase == .switching && $0.slots.contains(.init(of: task)) }),
+            let source = nodes[move.source],
+            let former = tasks(in: TaskSlot(of: task)).filter({ $0.nodeID == source.id && $0.status.state >= .running })
+                .max(by: { $0.creationOrder < $1.creationOrder })
+        else { return false }
+        func anonymous(_ task: ClusterTask) -> Set<String> {
+            Set(task.spec.container.mounts.filter(\.isAnonymous).map(\.bindingTarget))
+        }
+        let added = Set(task.spec.container.mounts.compactMap(\.folderName))
+            .subtracting(former.spec.container.mounts.compactMap(\.folderName))
+            .map { task.expanded($0, on: NodeNames(source.id, source.description)) }
+        return !added.allSatisfy(move.volumes.contains) || !anonymous(task).isSubset(of: anonymous(former))
     }
 }
 

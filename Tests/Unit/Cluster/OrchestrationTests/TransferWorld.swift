@@ -200,6 +200,7 @@ struct TransferWorld {
                     ? $0.source == node.id && $0.phase.isHandedOver && $0.volumes.contains(volume.name)
                     : $0.id == volume.copy?.transfer
             }
+            if volume.copy == nil, order.map(tables.withholdsDeletion) == true { continue }
             if let copy = volume.copy, order?.phase.isHandedOver == true {
                 try report(index) {
                     $0[volume.name]?.copy = nil

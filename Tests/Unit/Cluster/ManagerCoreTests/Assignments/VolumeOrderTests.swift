@@ -119,6 +119,34 @@ import Testing
         #expect(try apply(.observeNode(nodes[1], NodeStatus(state: .ready, address: "192.0.2.9"), nil)) == [.everybody])
     }
 
+    @Test mutating func `A source is told to delete its volume only while the target is heard`() throws {
+        var move = try keepStandby(for: [])
+        move.phase = .finished
+        var cluster = try #require(tables.cluster)
+        cluster.transfers = [move]
+        try apply(.update(.cluster(cluster), bySpec: false))
+        for node in nodes.prefix(2).compactMap({ tables.nodes[$0] }) {
+            var description = node.description
+            description?.volumes = [NodeVolume(name: "data", usedAt: .zero)]
+            try apply(.observeNode(node.id, node.status, description))
+        }
+        for (state, phase) in [(NodeState.down, VolumeTransfer.Phase.switched), (.ready, .finished)] {
+            let status = NodeStatus(state: state, address: "192.0.2.1")
+            #expect(try apply(.observeNode(nodes[1], status, nil)) == [.some([nodes[0]])])
+            move.phase = phase
+            let told: [VolumeTransfer?] = orders(0).map {
+                if case .transfer(let order) = $0 { order.transfer } else { nil }
+            }
+            #expect(told == [move])
+        }
+    }
+
+    @Test mutating func `A removed node starts no task before its session ends`() throws {
+        let task = try run("data", [:])
+        try apply(.delete(.node(nodes[0]), version: nil))
+        #expect(tables.assigned(task, isHeld: false).desiredState == .ready)
+    }
+
     @Test mutating func everyTaskOnAVolumeWithAStandbyCopyStopsWithoutManagers() throws {
         let tasks = [try run("data", [Standby.label: "30s"]), try run("data", [:]), try run("apart", [:])]
         _ = try keepStandby(for: Array(tasks.prefix(2)))

@@ -1,0 +1,58 @@
+import ClusterModel
+import ClusterState
+import Orchestration
+import Primitives
+
+/// Faults and operators that hit moments of a transfer which are too short for chance.
+extension Simulation {
+    /// Only these seeds have traps, so that the recorded ones keep their runs.
+    static let trapSeeds: Range<UInt64> = 5_100..<5_900
+    private static let interval: Microseconds = 20_000
+    /// Outlasts a lease.
+    private static let outage: Microseconds = 60_000_000
+
+    /// - Parameter sprung: the transfers that have had their trap.
+    func planTraps(sprung: Set<TransferID> = []) {
+        scheduler.after(Self.interval) { [self] in
+            if isCalm { return }
+            guard let leader else { return planTraps(sprung: sprung) }
+            let hit = leader.tables.transfers.first { !sprung.contains($0.id) && springTrap(for: $0, through: leader) }
+            planTraps(sprung: sprung.union([hit?.id].compactMap { $0 }))
+        }
+    }
+
+    private func springTrap(for transfer: VolumeTransfer, through process: ManagerProcess) -> Bool {
+        let tables = process.tables
+        guard let source = agent(transfer.source),
+            let service = transfer.slots.first.flatMap({ tables.services[$0.service] })
+        else { return false }
+        switch (transfer.phase, options.kind) {
+        case (.switching, .quorums):
+            trace("another member fails during a switch")
+            for agent in agents where agent !== source { _ = agent.endContainer() }
+        case (.switching, .mounts), (.switching, .replicas):
+            trace("operator: add a mount to \(service.spec.name) during its switch, and cancel that")
+            badDay.hasBegun = true
+            propose(update(service, addMount), through: process)
+            source.leases.partedFromWorkersUntil = now + 3_000_000
+            scheduler.after(2_000_000) { [self] in
+                guard let leader,
+                    let cluster = try? VolumeMoves.cancel(
+                        transfer.volumes[0], on: source.id, in: leader.tables, now: time)
+                else { return }
+                propose([.update(.cluster(cluster), bySpec: false)], through: leader)
+            }
+        case (.standby, .badDay):
+            let isStopping = source.writers.contains { writer in
+                tables.services[writer.service] == nil && writer.volume.map(transfer.volumes.contains) == true
+            }
+            guard isStopping else { return false }
+            scheduler.after(5_000_000) { [self] in
+                trace("agent \(source.description.hostname) is cut off while a removed service's task stops")
+                if !isCalm { source.cutOff(until: now + Self.outage) }
+            }
+        default: return false
+        }
+        return true
+    }
+}
