@@ -78,6 +78,8 @@ extension Simulation {
         {
             if transfer.phase != .standby, isAway(transfer.target, tables) { return .nodeAway }
             if transfer.phase.isMoving, task.spec.isLooseReplica { return .moving }
+            // A new volume is created only where the slot's others stay.
+            if transfer.phase == .switching, task.dataMounts.count > transfer.volumes.count { return .moving }
         }
         if task.spec.isLooseReplica, service.spec.mode != .replicated(1) {
             return reason(toWaitAsReplica: task, tables)
@@ -235,6 +237,13 @@ extension Simulation {
             tables.cluster?.leases.contains {
                 $0.slot == slot && $0.node == source.id && $0.isAcknowledged && $0.grantor != nil
             } == true
+        }
+        // A source that has not acknowledged a shorter lease may go on under the one for a reboot of the copy's node.
+        let leases = (tables.cluster?.leases ?? []).filter { $0.node == source.id && transfer.slots.contains($0.slot) }
+        if leases.contains(where: { $0.duration == LeaseLimits.rebootDuration }),
+            leases.contains(where: { $0.duration < LeaseLimits.rebootDuration && !$0.isAcknowledged })
+        {
+            return nil
         }
         coverage.note(.takeoverAwaited)
         return WaitChecker.Wait(
