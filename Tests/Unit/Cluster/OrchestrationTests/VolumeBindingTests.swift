@@ -233,6 +233,16 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(.runs(0, carried))
     }
 
+    @Test mutating func `An anonymous volume gets its name although an earlier task's node is lost`() throws {
+        try world.task(of: db, on: nodes[1], .assigned) { $0.desiredState = .shutdown }
+        try world.apply([.observeNode(nodes[1], NodeStatus(state: .down, since: world.now), nil)])
+        world.wait(.seconds(1))
+        try startAnonymous()
+        try world.update(db) { $0.task.container.mounts = mounts("data") }
+        try settle()
+        #expect(try newest().awaitsPredecessor && newest().nodeID == nodes[0])
+    }
+
     @Test(arguments: ["v1:2", "other"]) mutating func aRenamedServiceWaits(image: String) throws {
         try startAnonymous()
         let old = try world.stored(db)
