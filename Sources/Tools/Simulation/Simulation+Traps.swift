@@ -6,7 +6,7 @@ import Primitives
 /// Faults and operators that hit moments of a transfer which are too short for chance.
 extension Simulation {
     /// Only these seeds have traps, so that the recorded ones keep their runs.
-    static let trapSeeds: Range<UInt64> = 5_100..<5_900
+    var hasTraps: Bool { (5_100..<5_900).contains(options.seed) && !agents.isEmpty }
     private static let interval: Microseconds = 20_000
     /// Outlasts a lease.
     private static let outage: Microseconds = 60_000_000
@@ -42,11 +42,16 @@ extension Simulation {
                 else { return }
                 propose([.update(.cluster(cluster), bySpec: false)], through: leader)
             }
-        case (.standby, .badDay):
-            let isStopping = source.writers.contains { writer in
-                tables.services[writer.service] == nil && writer.volume.map(transfer.volumes.contains) == true
-            }
-            guard isStopping else { return false }
+        case (.standby, .takeovers):
+            guard tables.nodes[transfer.target]?.copy(for: transfer)?.dataTime != nil, service.spec.task.isServer,
+                source.writers.contains(where: { $0.service == service.id && source.isUnderLease($0.task) })
+            else { return false }
+            var spec = service.spec
+            let number = nextValue()
+            spec.name = "store-\(number)"
+            trace("operator: rename \(service.spec.name) to \(spec.name)")
+            let renamed = Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
+            propose([.delete(.service(service.id), version: nil), .create(.service(renamed))], through: process)
             scheduler.after(5_000_000) { [self] in
                 trace("agent \(source.description.hostname) is cut off while a removed service's task stops")
                 if !isCalm { source.cutOff(until: now + Self.outage) }

@@ -86,7 +86,7 @@ extension Simulation {
             container.labels[TaskSpec.serverLabel] = ""
             if chance.percent(30) { spec.update.order = .startFirst }
         }
-        if chance.percent(options.stubbornPercent) {
+        if chance.percent(options.stubbornPercent) || hasTraps && options.kind == .takeovers {
             container.labels[TaskSpec.stubbornLabel] = ""
             container.stopGracePeriod = .seconds(chance.pick([5, 20, 90]) ?? 0)
         }

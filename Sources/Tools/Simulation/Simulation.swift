@@ -126,8 +126,8 @@ public final class Simulation {
         for agent in agents { agent.start() }
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }
-        if options.isOfTakeovers { planSourceLoss() }
-        if Self.trapSeeds.contains(options.seed), !agents.isEmpty, !options.isOfTakeovers { planTraps() }
+        if options.isOfTakeovers, !hasTraps || options.kind != .takeovers { planSourceLoss() }
+        if hasTraps { planTraps() }
         if options.ailments > 0 { planSickness() }
         if options.fullDataDisks > 0 { planFullDisks() }
         if options.deployments > 0 { planDeployments() }
