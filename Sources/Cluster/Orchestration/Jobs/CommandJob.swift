@@ -134,21 +134,22 @@ extension ClusterTables {
             Failure(.failedPrecondition, "cannot run a command for \(service.spec.name): \(reason)")
         }
         let users = VolumeUsers(self)
-        let data = slotData(of: replica, users)
-        if let wait = data?.wait { throw refusal(wait.text) }
+        let data = placement(of: replica, users)
+        if let wait = data.wait { throw refusal(wait.text) }
         let slot = VolumeTransfer.Slot(of: replica)
-        if transfers.contains(where: { $0.phase.isMoving && $0.slots.contains(slot) }) {
+        if data.claims[.arriving] != nil || transfers.contains(where: { $0.phase.isMoving && $0.slots.contains(slot) })
+        {
             throw refusal("its volumes are moving; try again when `swarmctl volume ls --cluster` shows the end")
         }
-        if data?.hasChoice == true { throw refusal("it has to start once on the data that was chosen for it") }
+        if data.claims[.chosen] != nil { throw refusal("it has to start once on the data that was chosen for it") }
         let folder = storedVolumes { $0.folder?.use == .started && $0.service == service.spec.name }
             .first { $0.binding.slot == replica.slot || $0.binding.slot == 0 }
         // Files may mount the volumes of other services, or of earlier commands, which only their names identify.
         var single = service
         single.spec.mode = .replicated(1)
         let places: [NodeID?] = [
-            data?.home, replica.nodeID, lastContainer(in: TaskSlot(of: replica))?.nodeID,
-            preferredHome(of: replica, users), folder?.binding.node,
+            data.home, replica.nodeID, lastContainer(in: TaskSlot(of: replica))?.nodeID,
+            replica.slot > 0 ? placeOfVolumes(of: replica, among: users) : nil, folder?.binding.node,
             isStored ? nil : homeByName(of: replica, single, users),
         ]
         guard let node = places.compactMap({ $0 }).compactMap({ nodes[$0] }).first else { return nil }

@@ -7,16 +7,17 @@ extension SchedulingRound {
     mutating func preferReturnedData(for task: ClusterTask) {
         guard task.nodeID == nil, !task.spec.container.mounts.isEmpty, tables.cluster?.awaited.volumes.isEmpty == false
         else { return }
+        let preferred = data[task.id]?.preferredHome
         let holders = loads.indices.filter { index in
             let node = loads[index].node
             let entries = tables.awaitedVolumes(of: task, on: node)
             let (present, missing) = (entries.filter { node.hasOriginal($0.name) }, entries.filter { $0.nodes > 0 })
             guard !present.isEmpty, missing.allSatisfy(present.contains), obstacle(to: task, boundTo: index) == nil
             else { return false }
-            return !missing.isEmpty || preferredHomes[task.id] == nil && loads[index].tasks(of: task.serviceID) == 0
+            return !missing.isEmpty || preferred == nil && loads[index].tasks(of: task.serviceID) == 0
         }.map { candidate(ServiceVersion(of: task), $0) }
-        guard let best = holders.min(), !holders.contains(where: { $0.node == preferredHomes[task.id] }) else { return }
-        preferredHomes[task.id] = best.node
+        guard let best = holders.min(), !holders.contains(where: { $0.node == preferred }) else { return }
+        data[task.id]?.claims[.restored] = best.node
     }
 
     /// Lets the task wait if the node would create an empty volume in place of awaited data.

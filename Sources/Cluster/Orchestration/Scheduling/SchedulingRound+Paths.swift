@@ -102,8 +102,8 @@ extension SchedulingRound {
 
     /// The node of a global task, or the one that has or gets the task's volumes.
     private func fixedPlace(of task: ClusterTask) -> Int? {
-        if let index = loads.position(of: task.nodeID ?? homes[task.id]) { return index }
-        guard tables.services[task.serviceID]?.spec.mode == .replicated(1), preferredHomes[task.id] == nil,
+        if let index = loads.position(of: task.nodeID ?? data[task.id]?.home) { return index }
+        guard tables.services[task.serviceID]?.spec.mode == .replicated(1), data[task.id]?.preferredHome == nil,
             let index = loads.position(of: tables.placeOfComingVolumes(of: task, comingVolumes))
         else { return nil }
         return obstacle(to: task, boundTo: index) == nil ? index : nil
@@ -135,7 +135,7 @@ extension SchedulingRound {
         let only = fixed.map { loads[$0].id }
         let candidates = only.map { [$0] } ?? fitting
         // Neither a silent node nor a copy delays a task that returns to its files.
-        if spec.mode == .replicated(1), let home = only ?? task.preferredNode ?? preferredHomes[task.id],
+        if spec.mode == .replicated(1), let home = only ?? task.preferredNode ?? data[task.id]?.preferredHome,
             isOpen(home, to: task), rules.allSatisfy({ $0.state(on: home).content == .filled }),
             case let plan = PathPlan(rules, among: [home]), plan.waits.isEmpty
         {

@@ -12,7 +12,7 @@ extension SchedulingRound {
             guard surveyPaths(of: [task]) else { return }
             if !suits(task, index) {
                 let successor = tables.withCurrentPlacement(owner).unplaced
-                findHomes(of: [successor])
+                findData(of: [successor])
                 let sidecars = sidecars(of: successor)
                 guard surveyPaths(of: sidecars.map(\.unplaced) + [successor]) else { return }
                 if let other = trialPlace(of: successor), other != index, sidecars.allSatisfy({ suits($0, other) }) {
@@ -39,7 +39,7 @@ extension SchedulingRound {
     }
 
     mutating func awaitsPathsOfSidecars(_ task: ClusterTask) -> Bool {
-        guard tables.hasSidecars, task.nodeID == nil, homes[task.id] == nil else { return false }
+        guard tables.hasSidecars, task.nodeID == nil, data[task.id]?.home == nil else { return false }
         let sidecars = sidecars(of: task).map(\.unplaced)
         return !sidecars.isEmpty && !surveyPaths(of: sidecars + [task])
     }
@@ -95,7 +95,7 @@ extension SchedulingRound {
             }
             if let newest { found.append(tables.withCurrentPlacement(newest)) }
         }
-        findHomes(of: found.map(\.unplaced))
+        findData(of: found.map(\.unplaced))
         return found
     }
 
@@ -104,10 +104,10 @@ extension SchedulingRound {
         let node = loads[index].id
         if task.nodeID == node, !task.status.state.isTerminal { return true }
         let suitable = folders.suitable[task.id]
-        let preferred = preferredHomes[task.id].flatMap {
+        let preferred = (data[task.id]?.preferredHome).flatMap {
             isOpen($0, to: task) && suitable?.contains($0) != false ? $0 : nil
         }
-        let home = homes[task.id] ?? preferred ?? tables.placeOfComingVolumes(of: task, comingVolumes)
+        let home = data[task.id]?.home ?? preferred ?? tables.placeOfComingVolumes(of: task, comingVolumes)
         if home ?? node != node || suitable?.contains(node) == false { return false }
         return obstacle(to: task, index).map { isHeldByPredecessor(index, of: task, $0) } ?? true
     }

@@ -9,13 +9,8 @@ struct SchedulingRound {
     /// For each version, a lower bound of its service's tasks on the nodes that may take it.
     private var floors: [ServiceVersion: Int] = [:]
     var companies: [ServiceID: Company] = [:]
-    /// The nodes that tasks must run on because their volumes are there.
-    var homes: [TaskID: NodeID] = [:]
-    private var slotData: [TaskID: SlotData] = [:]
-    /// For tasks that continue with a standby copy: the moment that it shows.
-    private var dataTimes: [TaskID: Timestamp] = [:]
-    /// The nodes that tasks prefer because their volumes or binds are there.
-    var preferredHomes: [TaskID: NodeID] = [:]
+    /// See ``findData(of:)``.
+    var data: [TaskID: DataPlacement] = [:]
     /// The answers of ``isCovered(_:)``.
     private var covered: [ServiceID: Bool] = [:]
     /// Created for the first task that may share files.
@@ -74,40 +69,19 @@ struct SchedulingRound {
         }
     }
 
-    mutating func findHomes(of tasks: [ClusterTask]) {
-        var untied: Set<ServiceID> = []
+    /// Looks up where the data of the tasks without a node is.
+    mutating func findData(of tasks: [ClusterTask]) {
         var users: VolumeUsers?
-        let hasTransfers = !tables.transfers.isEmpty
         for task in tasks where task.nodeID == nil {
-            let transfer = hasTransfers ? tables.transfer(leading: task) : nil
-            var data: SlotData?
-            if !untied.contains(task.serviceID), let spec = tables.services[task.serviceID]?.spec {
-                let tie = spec.localVolumeTie
-                if tie != .none, users == nil { users = VolumeUsers(tables) }
-                if tie == .firm {
-                    data = tables.slotData(of: task, users)
-                } else if tie != .none, let users, spec.volumeTie != .none || users.services.contains(task.serviceID) {
-                    preferredHomes[task.id] = tables.preferredHome(of: task, users)
-                } else if tie == .none || spec.task.container.mounts.isEmpty {
-                    untied.insert(task.serviceID)
-                }
-                if tie != .none, let node = preferredHomes[task.id] ?? tables.placeOfBinds(of: task) {
-                    preferredHomes[task.id] = node
-                }
+            if users == nil, tables.services[task.serviceID]?.spec.localVolumeTie != VolumeTie.none {
+                users = VolumeUsers(tables)
             }
-            if data == nil, transfer == nil { continue }
-            // The takeover from a removed node needs no user, and has its own message.
-            if let transfer, transfer.phase.isSending, tables.nodes[transfer.source] == nil, data?.hasChoice != true {
-                data = nil
-            }
-            slotData[task.id] = data
-            homes[task.id] = tables.home(by: data, transfer)
-            if homes[task.id] == transfer?.target, data?.hasChoice != true { dataTimes[task.id] = transfer?.dataTime }
+            data[task.id] = tables.placement(of: task, users)
         }
     }
 
     mutating func run(_ tasks: [ClusterTask]) -> ChangeBatch {
-        findHomes(of: tasks)
+        findData(of: tasks)
         let own = tasks.filter { $0.spec.networkOwner == nil }
         for task in tasks where own.count < tasks.count && task.spec.networkOwner != nil { placeSidecar(task) }
         placeAll(health.cutOff.isEmpty ? own : placeSuccessors(among: own))
@@ -202,13 +176,13 @@ struct SchedulingRound {
     /// Why the task would wait if it were scheduled now; nil if it would get a node.
     func lackOfRoom(for task: ClusterTask) -> String? {
         let task = tables.withoutOpenPorts(task)
-        if task.nodeID == nil, tables.services[task.serviceID]?.volumeBindings.isEmpty == false,
-            let wait = tables.volumeWait(of: task)
-        {
-            return wait.text
-        }
-        if task.nodeID == nil, let index = loads.position(of: tables.home(of: task)) {
-            return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))?.text
+        if task.nodeID == nil {
+            let isBound = tables.services[task.serviceID]?.volumeBindings.isEmpty == false
+            let verdict = tables.placement(of: task, isBound ? VolumeUsers(tables) : nil).verdict
+            if case .wait(let wait) = verdict { return wait.text }
+            if case .on(let home) = verdict, let index = loads.position(of: home) {
+                return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))?.text
+            }
         }
         let hasPlace = loads.indices.contains { index in
             (task.nodeID == nil || task.nodeID == loads[index].id) && obstacle(to: task, index) == nil
@@ -295,12 +269,12 @@ struct SchedulingRound {
     /// Assigns the task to the node with its volumes, or records why it waits. Returns false if the task has no home or
     /// that node was removed.
     mutating func placeAtHome(_ task: ClusterTask) -> Bool {
-        if let wait = slotData[task.id]?.wait {
+        if let wait = data[task.id]?.wait {
             let cause = Cause(wait.cause, subject: wait.volume).storable(in: tables)
             batch.explain(task, wait.text + noteOnPredecessor(of: task), cause, now: now)
             return true
         }
-        guard let index = loads.position(of: homes[task.id]) else { return false }
+        guard let index = loads.position(of: data[task.id]?.home) else { return false }
         if isMutant("ALL_NODES_AWAITED"), loads.contains(where: { $0.node.status.state == .down }) { return true }
         if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index))
             ?? formerWriter(before: task)?.awaited
@@ -315,18 +289,17 @@ struct SchedulingRound {
     /// A task on another node that must end before this one gets the data that a user has chosen, or the same data
     /// under another name. On the task's own node, the agent keeps the two apart.
     private mutating func formerWriter(before task: ClusterTask) -> FormerWriter? {
-        guard let data = slotData[task.id] else { return nil }
+        guard let data = data[task.id], !data.bindings.isEmpty else { return nil }
         // `RestartsLoop` holds back only the tasks that are not to run yet.
         if task.desiredState == .running {
             var bound = task
-            (bound.nodeID, bound.volumeBindings) = (homes[task.id], data.bindings)
+            (bound.nodeID, bound.volumeBindings) = (data.home, data.bindings)
             if let lost = tables.lostPredecessor(of: bound) { return lost }
         }
-        // An anonymous volume that gets a name stays where it is, and has a choice only among the task's bindings.
-        guard data.stored.contains(where: { $0.choice != nil }) else { return nil }
+        guard data.isChosenByUser else { return nil }
         let lineages = Set(data.bindings.map(\.identity.lineage))
         for writer in tables.formerWriters(in: [.init(of: task)], of: lineages)
-        where writer.node.id != homes[task.id] && !writer.task.isActive {
+        where writer.node.id != data.home && !writer.task.isActive {
             if let end = writer.end(now: now, steadySince: steadySince) {
                 if end <= now { continue }
                 wakeAt = min(end, wakeAt ?? end)
@@ -339,7 +312,7 @@ struct SchedulingRound {
     /// Assigns the task to its preferred node, or lets it wait for that node. Returns false if it has no such node or
     /// cannot use it, so that the task is placed normally.
     mutating func placePreferred(_ task: ClusterTask) -> Bool {
-        guard let index = loads.position(of: task.preferredNode ?? preferredHomes[task.id]) else { return false }
+        guard let index = loads.position(of: task.preferredNode ?? data[task.id]?.preferredHome) else { return false }
         if let obstacle = obstacle(to: task, boundTo: index) {
             guard task.preferredNode == nil, let text = reasonToWait(task, forPreferred: index, obstacle) else {
                 return false
@@ -378,7 +351,8 @@ struct SchedulingRound {
     /// cluster start, the first one must not get all replicas.
     private func isCovered(_ service: ServiceID) -> Bool {
         tables.activeTasks(of: service).contains { task in
-            let node = task.nodeID ?? preferredHomes[task.id] ?? tables.lastContainer(in: TaskSlot(of: task))?.nodeID
+            let node =
+                task.nodeID ?? data[task.id]?.preferredHome ?? tables.lastContainer(in: TaskSlot(of: task))?.nodeID
             return node.flatMap { tables.nodes[$0] }?.isInService == true
         }
     }
@@ -518,7 +492,7 @@ struct SchedulingRound {
     }
 
     mutating func assign(_ task: ClusterTask, to index: Int) {
-        let bindings = slotData[task.id]?.bindings ?? []
+        let bindings = data[task.id]?.bindings ?? []
         if awaitsBackup(task, on: index, bindings: bindings) { return }
         var task = task
         let former = predecessors.of(task, on: loads[index].id)
@@ -529,7 +503,7 @@ struct SchedulingRound {
         }
         let generic = task.spec.reservations.generic
         let resources = generic.isEmpty ? [] : loads[index].without(former).share(for: generic)
-        let dataTime = dataTimes[task.id]
+        let dataTime = data[task.id]?.dataTime
         task.change {
             $0.nodeID = loads[index].id
             $0.status.state = .assigned

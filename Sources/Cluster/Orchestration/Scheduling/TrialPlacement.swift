@@ -110,11 +110,12 @@ public struct TrialPlacement: Sendable {
         }
         if let task = unplaced.first {
             outcome.obstacles = TrialPlacement.sorted(explanation(for: task))
-            if let wait = tables.volumeWait(of: task) {
+            switch tables.placement(of: task, VolumeUsers(tables)).verdict {
+            case .wait(let wait):
                 outcome.obstacles = [Obstacle(filter: wait.cause.rawValue, nodes: 1, explanation: wait.text)]
-            } else if tables.home(of: task) != nil, !outcome.obstacles.isEmpty {
-                // This message names the node that the task waits for.
-                outcome.obstacles[0].explanation = task.status.error
+            // This message names the node that the task waits for.
+            case .on where !outcome.obstacles.isEmpty: outcome.obstacles[0].explanation = task.status.error
+            case .on, .prefer, .anywhere: break
             }
         } else if outcome.wanted == 0, service.spec.mode.kind == .global {
             // No node is eligible: report why each is rejected.

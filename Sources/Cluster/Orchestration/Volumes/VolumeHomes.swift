@@ -27,20 +27,6 @@ extension ClusterTables {
         }
     }
 
-    /// The node that has the volumes of the task's slot, on which the task must run; nil if it may run anywhere.
-    ///
-    /// - Parameter users: precomputed for this state, when looking up the homes of many tasks.
-    func home(of task: ClusterTask, _ users: VolumeUsers? = nil) -> NodeID? {
-        if isMutant("VOLUME_LEFT_BEHIND") { return nil }
-        return home(by: slotData(of: task, users), transfer(leading: task))
-    }
-
-    /// Tasks go ahead of their data while it is being sent. After the handover, their bindings follow it.
-    func home(by data: SlotData?, _ transfer: VolumeTransfer?) -> NodeID? {
-        guard let transfer, data?.hasChoice != true else { return data?.home }
-        return transfer.phase.isSending ? transfer.target : data?.bindings.first?.node ?? transfer.target
-    }
-
     /// The home of a firmly tied slot without bindings, judged by the names of volumes and their last users.
     func homeByName(of task: ClusterTask, _ service: Service, _ users: VolumeUsers?) -> NodeID? {
         if isMutant("VOLUME_LEFT_BEHIND") { return nil }
@@ -103,12 +89,6 @@ extension ClusterTables {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
         }
         return (text, Cause(TaskCause.volumeNodeUnavailable, subject: home.hostname))
-    }
-
-    /// The node that a replica returns to, as long as it fits there.
-    func preferredHome(of task: ClusterTask, _ users: VolumeUsers) -> NodeID? {
-        guard task.slot > 0 else { return nil }
-        return placeOfVolumes(of: task, among: users)
     }
 
     /// The node of a prepared task's ended predecessor, if that has left a written anonymous volume, and the task is on
@@ -196,7 +176,7 @@ extension ClusterTables {
 
     /// - Parameter users: nil if the service has no other task, so that all volumes with these names belong to this
     ///   task.
-    private func placeOfVolumes(of task: ClusterTask, among users: VolumeUsers?) -> NodeID? {
+    func placeOfVolumes(of task: ClusterTask, among users: VolumeUsers?) -> NodeID? {
         let names = task.spec.container.mounts.compactMap(\.folderName)
         let former = lastContainer(in: TaskSlot(of: task))
         let formerNames = Set(former?.spec.container.mounts.compactMap(\.folderName) ?? [])

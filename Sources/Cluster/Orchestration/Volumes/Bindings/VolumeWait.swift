@@ -73,5 +73,5 @@ public struct VolumeWait: Hashable, Sendable {
 
 extension ClusterTables {
     /// Why the scheduler gives the task no node because of its data; nil if that is no obstacle. Scans all nodes.
-    public func volumeWait(of task: ClusterTask) -> VolumeWait? { slotData(of: task, VolumeUsers(self))?.wait }
+    public func volumeWait(of task: ClusterTask) -> VolumeWait? { placement(of: task, VolumeUsers(self)).wait }
 }
