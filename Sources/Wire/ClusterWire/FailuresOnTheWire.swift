@@ -23,6 +23,9 @@ extension RPCError {
     public var failure: Failure {
         Failure(codes.first { $0.rpc == code }?.failure ?? .internal, message)
     }
+
+    /// Whether the call failed for lack of a connection. An error that the peer has sent has no cause.
+    public var isOfConnection: Bool { code == .unavailable && cause != nil }
 }
 
 extension Failure {

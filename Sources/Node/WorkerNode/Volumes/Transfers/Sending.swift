@@ -102,7 +102,8 @@ final class Sending: Sendable {
                 try await CopySession.run(self, client)
             } catch {
                 if Task.isCancelled { return }
-                let reason = (error as? RPCError)?.message ?? "\(error)"
+                let unreached = "it does not answer at \(order.peerAddress); check its swarmd and its firewall"
+                let reason = (error as? RPCError).map { $0.isOfConnection ? unreached : $0.message } ?? "\(error)"
                 report(
                     "cannot copy \(order.transfer.volumes.joined(separator: ", ")) to node \(order.peerName): \(reason)"
                 )
