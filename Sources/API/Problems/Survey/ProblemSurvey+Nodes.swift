@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Orchestration
 import Primitives
 
 extension ProblemSurvey {
@@ -30,6 +31,12 @@ extension ProblemSurvey {
             "Node \(name) \(state)", since: status.state == .ready ? nil : status.since)
         if let message = Docker.NodeStatus(of: node, now: now).Message { problem.details = [.open(message)] }
         if status.state == .ready, node.overlayEndpoints.count > 1 { problem.details.append(.open(Self.natAdvice)) }
+        if case let resumed = tables.services(resumedWithout: node), !resumed.isEmpty, !hasSuccessor(node) {
+            problem.details.append(
+                .open(
+                    "it has not reported since the cluster was restored. If their volumes went there after the backup, "
+                        + "these services run on older or empty data: \(resumed.joined(separator: ", "))"))
+        }
         problem.remedies = [Docker.Remedy("Start the machine, and check there", "systemctl", "status", "swarmd")]
         if let disk = diskFault(of: node) { (problem.cause, problem.remedies) = (disk, []) }
         guard status.state == .down else { return problem }

@@ -911,6 +911,23 @@ extension VolumeBindingTests {
         #expect(try newest().nodeID != nil)
     }
 
+    @Test mutating func `A start without the word of a node that was down in the backup is named`() throws {
+        try startRecorded(.database)
+        try world.apply([.observeNode(nodes[2], NodeStatus(state: .down, since: world.now), nil)])
+        world.wait(.seconds(1))
+        try restoreCluster()
+        try report(0, [volume(moved)])
+        try report(1, [])
+        func named() -> [[String]] {
+            nodes.compactMap { world.tables.nodes[$0] }.map(world.tables.services(resumedWithout:))
+        }
+        #expect(named() == [[], [], []])
+        try end()
+        try expect(.runs(0, moved))
+        try world.observe(try newest(), .running)
+        #expect(named() == [[], [], ["db"]])
+    }
+
     @Test mutating func theFirstTaskAfterARestoreEndsItsMark() throws {
         try startRecorded(.database)
         try restoreCluster()

@@ -27,6 +27,19 @@ extension ClusterTables {
         return changes
     }
 
+    /// The names of the services that have started on their volumes without the node's word: it has not reported since
+    /// the cluster was restored, and their data may have gone there after the backup.
+    public func services(resumedWithout node: Node) -> [String] {
+        guard let restoredAt = node.description?.restoredAt, node.description?.volumes != nil else { return [] }
+        return services.sorted.filter { service in
+            service.meta.createdAt <= restoredAt && node.satisfies(service.spec.task.placement)
+                && activeTasks(of: service.id).contains { task in
+                    task.meta.createdAt > restoredAt && task.nodeID != node.id && !task.volumeBindings.isEmpty
+                        && task.status.state == .running
+                }
+        }.map(\.spec.name).sorted()
+    }
+
     /// Stops a task that waits for its predecessor's data or address in a backup, like the tasks that the backup lacks.
     /// It may have started since, and the loops would let another one run beside it. Nil for all other tasks.
     private func withdrawnSuccessor(_ task: ClusterTask) -> ClusterTask? {
