@@ -62,6 +62,38 @@ class KitCoverage(CoverageCase):
 
 
 @slow
+class KitDumps(CoverageCase):
+    budget_seconds = 200
+
+    def test_the_command_runs_before_each_backup_and_fails_it(self) -> None:
+        dumps, service = f"{self.name}_dumps", f"{self.name}_db"
+        db = writer("[ -e /data/order ] || echo teapot >/data/order", "data:/data", "dumps:/dumps")
+        volumes = {"data": {}, "dumps": {"x-backup": {"before": "cp /data/order /dumps"}}}
+        file = {"version": "3.8", "services": {"db": db}, "volumes": volumes}
+        self.fails_with("swarmctl kit create FILE --to REPOSITORY", self.deploy, file)
+        self.create()
+        self.deploy(file)
+        self.becomes(lambda: self.saved(dumps, "order"), "teapot\n")
+        self.assertIn("keeps the command", self.deploy(file, client="docker").stderr)
+        for item, words in {"cup": ("kit", "backup"), "spoon": ("volume", "backup", dumps)}.items():
+            self.swarmctl("exec", f"{service}.1", "sh", "-c", f"echo {item} >/data/order")
+            self.swarmctl(*words)
+            self.assertEqual(self.saved(dumps, "order"), f"{item}\n")
+
+        self.swarmctl("exec", f"{service}.1", "mv", "/data/order", "/data/moved")
+        self.fails_with(f"{dumps} on n1 is not backed up: the command before", self.swarmctl, "kit", "backup")
+        self.assertEqual(self.saved(f"{self.name}_data", "moved"), "spoon\n")
+        # Another repository makes the scheduled backup due.
+        other = ("kit", "create", "other.kit", "--to", self.folder / "other")
+        self.swarmctl(*other, must_succeed=False, **PASSWORD)
+        self.becomes(lambda: "backup-failing" in self.kinds("Problems"), True)
+        self.assertIn("the command before", self.swarmctl("kit", "check", must_succeed=False).stderr)
+        self.swarmctl("service", "scale", f"{service}=0")
+        self.becomes(lambda: self.kinds("Problems"), [])
+        self.swarmctl("kit", "backup")
+
+
+@slow
 class FutureData(CoverageCase):
     workers, budget_seconds = 1, 400
 

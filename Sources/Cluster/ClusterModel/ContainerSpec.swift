@@ -329,6 +329,7 @@ extension Mount: StructMessage {
         coder.uses(.volumeLabels, if: volume?.labels.isEmpty == false)
         coder.uses(
             .scheduleSyntax, if: CronExpression.hasNewerSyntax(volume?.labels[BackupPolicy.Label.times.rawValue]))
+        coder.uses(.kitDump, if: KitDump.isStated(in: volume?.labels ?? [:]))
         coder.uses(.partialMount, if: isPartial)
         coder.uses(.bindRecursion, if: recursion != .enabled)
         if !coder.isReading { return }

@@ -121,6 +121,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case imageProbation
     /// ``ContainerSpec/startSteps`` and ``ServiceProcedure/appliesStartSteps``.
     case startStep
+    /// ``KitDump``, which an older leader would not run.
+    case kitDump
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -137,7 +139,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
-        case .startStep: EngineVersion(0, 9, 0)
+        case .startStep, .kitDump: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
@@ -189,6 +191,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .partialMount: "a service that mounts an image or a part of a volume"
         case .bindRecursion: "a bind with an option for the mounts below its folder"
         case .startStep: "a service with pre_start"
+        case .kitDump: "a command before the backups of a recovery kit"
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"
         case .routeOption: "a route with compress, sticky or redirects"

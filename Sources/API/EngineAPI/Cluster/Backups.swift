@@ -123,9 +123,10 @@ struct BackupRequests: Sendable {
                 .unavailable, "the volume \(volume.name) is on \(node.hostname), which is \(node.status.state)")
         }
         let label = BackupPolicy.Label.repository.rawValue
-        let policy = tables.backupPolicy(of: volume.name, on: node)
+        let own = tables.backupPolicy(of: volume.name, on: node)
         let repository =
-            try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? tables.onlyRepository()
+            try (query["repository"] ?? own?.labels[label]).map(repository(at:)) ?? tables.onlyRepository()
+        let policy = own ?? tables.kitDump(of: volume.name, on: node, to: repository.name)
         let order = BackupOrder(
             volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
             labels: policy?.labels ?? [label: repository.name], repository: repository,

@@ -83,6 +83,7 @@ enum ServiceChanges {
     static func checkPolicyLabels(of spec: ServiceSpec, in tables: ClusterTables) throws(Failure) {
         var features: [StoredFeature] = []
         if !spec.backupLabels.isEmpty { features.append(.backupRepository) }
+        if !spec.kitDumps.isEmpty { features.append(.kitDump) }
         if spec.standbyInterval != nil { features.append(.volumeTransfer) }
         if spec.task.container.mounts.contains(where: { $0.volume?.labels[Standby.label] == "1d" }) {
             features.append(.volumeProtection)

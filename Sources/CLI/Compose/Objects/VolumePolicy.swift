@@ -35,9 +35,12 @@ struct VolumePolicy {
                 "\(other.path) is not one of \(known.joined(separator: ", "))" + KnownKeys.advice(for: other),
                 at: other.keyPlace)
         }
-        guard backup.written("to") != nil else {
+        let isOfKit =
+            backup.written("before") != nil && KitDump.kitLabels.allSatisfy { backup.written($0.composeKey) == nil }
+        guard isOfKit || backup.written("to") != nil else {
             throw ComposeError(
-                "\(backup.path).to is missing: write a repository, such as s3:s3.amazonaws.com/bucket or /mnt/backup",
+                "\(backup.path).to is missing: write a repository, such as s3:s3.amazonaws.com/bucket or /mnt/backup. "
+                    + "With a recovery kit, which has its own at, timezone and keep, before alone is enough",
                 at: backup.keyPlace)
         }
         // In this order each label is valid with those before it, so that a fault belongs to the newest.
@@ -59,7 +62,7 @@ struct VolumePolicy {
     private mutating func add(_ label: BackupPolicy.Label, _ text: String, _ field: Field) throws(ComposeError) {
         labels[label.rawValue] = text
         do throws(Failure) {
-            _ = try BackupPolicy(labels: labels)
+            _ = try BackupPolicy.check(labels)
         } catch { throw Self.fault(error, of: label.rawValue, at: field) }
         if label == .repository, StorageBackend(location: text) == nil {
             let prefixes = StorageBackend.allCases.dropFirst().map { "\($0.rawValue):" }.joined(separator: " ")

@@ -135,8 +135,9 @@ extension Confinement {
     private func checkNewCommand(in labels: [String: String], of spec: ServiceSpec, _ findings: inout Findings) {
         let (command, service) = (BackupPolicy.Label.before.rawValue, BackupPolicy.Label.service.rawValue)
         guard labels[command]?.isEmpty == false else { return }
-        let stored = tables.service(named: spec.name)?.spec.backupLabels.values.map { [$0[command], $0[service]] }
-        if stored?.contains([labels[command], labels[service]]) == true { return }
+        let stored = tables.service(named: spec.name).map { [$0.spec.backupLabels, $0.spec.kitDumps] } ?? []
+        let known = stored.flatMap(\.values).map { [$0[command], $0[service]] }
+        if known.contains([labels[command], labels[service]]) { return }
         let name = labels[service].flatMap { $0.isEmpty ? nil : $0 } ?? spec.name
         guard let runner = tables.service(named: name), runner.spec.stack == stack else { return }
         let staysUnconfined = name != spec.name && !runner.spec.task.isConfined && !policy.allows(.unconfined)

@@ -121,6 +121,41 @@ public struct BackupPolicy: Hashable, Sendable {
     }
 }
 
+/// A volume's ``BackupPolicy/before`` without a repository. It runs before the recovery kit's backup of that volume.
+public enum KitDump {
+    /// The labels that the kit sets itself.
+    public static let kitLabels: [BackupPolicy.Label] = [.times, .timeZone, .keep]
+
+    public static func isStated(in labels: [String: String]) -> Bool {
+        labels[BackupPolicy.Label.repository.rawValue] == nil
+            && labels[BackupPolicy.Label.before.rawValue]?.isEmpty == false
+    }
+
+    /// The labels of a ``BackupPolicy`` with the command. The containers are still frozen by default, because a recovery
+    /// starts on the volume's files, and not on a dump.
+    public static func policyLabels(_ labels: [String: String], repository: String) -> [String: String] {
+        let defaults = [
+            BackupPolicy.Label.repository.rawValue: repository,
+            BackupPolicy.Label.freeze.rawValue: "\(ModelLimits.freeze.wholeMilliseconds)ms",
+        ]
+        return labels.merging(defaults) { own, _ in own }
+    }
+}
+
+extension BackupPolicy {
+    /// Checks a volume's labels, which may state a policy, a ``KitDump`` or neither.
+    ///
+    /// - Returns: whether they state one of the two.
+    /// - Throws: ``Failure`` `invalidArgument`, naming the label.
+    public static func check(_ labels: [String: String]) throws(Failure) -> Bool {
+        guard KitDump.isStated(in: labels) else { return try BackupPolicy(labels: labels) != nil }
+        if let label = KitDump.kitLabels.first(where: { labels[$0.rawValue] != nil }) {
+            throw refuse(label, "it needs a repository in \(Label.repository.rawValue), as a kit has its own schedule")
+        }
+        return try BackupPolicy(labels: KitDump.policyLabels(labels, repository: "/kit")) != nil
+    }
+}
+
 /// Keeps a copy of a task's volumes on a second node, where the task continues if its node is lost.
 public enum Standby {
     /// A volume label in a service's mount: the time between the copy's refreshes, such as `30s`.
@@ -170,6 +205,16 @@ extension ServiceSpec {
         var found: [String: [String: String]] = [:]
         for case .volume(let name, _, let definition) in task.container.mounts.lazy.map(\.source)
         where definition.labels[BackupPolicy.Label.repository.rawValue, default: BackupPolicy.off] != BackupPolicy.off {
+            found[name] = definition.labels.filter { BackupPolicy.isLabel($0.key) }
+        }
+        return found
+    }
+
+    /// The labels of each ``KitDump``, by the names of the volumes, which may contain placeholders.
+    public var kitDumps: [String: [String: String]] {
+        var found: [String: [String: String]] = [:]
+        for case .volume(let name, _, let definition) in task.container.mounts.lazy.map(\.source)
+        where KitDump.isStated(in: definition.labels) {
             found[name] = definition.labels.filter { BackupPolicy.isLabel($0.key) }
         }
         return found

@@ -19,9 +19,16 @@ extension ServiceValidation {
             }
             do throws(Failure) {
                 _ = try Standby.interval(in: definition.labels)
-                guard try BackupPolicy(labels: definition.labels) != nil else { continue }
+                guard try BackupPolicy.check(definition.labels) else { continue }
             } catch { throw refuse("\(subject): \(error.message)") }
             if name.isEmpty { throw refuse("\(subject) has no name by which its backups could be found: give it one") }
+            if KitDump.isStated(in: definition.labels), tables.cluster?.kit == nil {
+                throw Failure(
+                    .failedPrecondition,
+                    "\(subject): its x-backup names no repository, and the cluster has no recovery kit: run "
+                        + "`swarmctl kit create FILE --to REPOSITORY` first, or add `to: REPOSITORY` "
+                        + "(the label \(BackupPolicy.Label.repository.rawValue))")
+            }
         }
         guard spec.standbyInterval != nil else { return }
         if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }

@@ -52,6 +52,8 @@ public struct CoveredData: Sendable {
     public var isCreated = false
     /// More than a worker's report asks for its backup. Only then may a recovery write to its path on another machine.
     public var isVouched = false
+    /// The service and the labels of the command that runs before the kit's backup.
+    var dump: (service: ServiceID, labels: [String: String])?
 
     public var isFolder: Bool { name.hasPrefix("/") }
     /// The sorted names of its services and plain containers.
@@ -78,7 +80,8 @@ extension ClusterTables {
             BackupPolicy.Label.repository.rawValue: repository.name, BackupPolicy.Label.keep.rawValue: RecoveryKit.keep,
         ]
         var order = BackupOrder(
-            volume: data.name, service: data.services.first?.id ?? ServiceID(value: 0), labels: labels,
+            volume: data.name, service: data.dump?.service ?? data.services.first?.id ?? ServiceID(value: 0),
+            labels: labels.merging(data.dump?.labels ?? [:]) { own, _ in own },
             repository: repository, incarnation: cluster.incarnation)
         order.kit = kit.id
         order.isConfined = data.isFolder && (data.isOrphan || data.services.contains(where: \.spec.task.isConfined))
@@ -101,10 +104,13 @@ extension ClusterTables {
     private func volumeCoverage(on node: Node, _ scope: KitScope) -> [CoveredData] {
         // A volume with an image's volume inside has only a mount point, and its task still waits for it.
         let nesting = Set(node.volumes.filter { $0.data?.target.isEmpty == false && !$0.usedBy.isEmpty }.map(\.usedBy))
+        // A volume for dumps is first written by its own backup.
+        let dumped = node.volumes.isEmpty ? [] : services.sorted.flatMap(\.spec.kitDumps.keys)
+        func hasDump(_ volume: NodeVolume) -> Bool { dumped.contains { $0 == volume.name || volume.fits($0) } }
         let volumes = node.volumes.filter {
             $0.isMounted
                 || $0.copy == nil && isOwn($0, of: node.id)
-                    && ($0.data?.isWritten != false || nesting.contains($0.usedBy))
+                    && ($0.data?.isWritten != false || nesting.contains($0.usedBy) || hasDump($0))
         }
         if volumes.isEmpty { return [] }
         var (named, templates) = ([String: [DataUse]](), [(pattern: String, use: DataUse)]())
@@ -134,6 +140,8 @@ extension ClusterTables {
                 data.cover = .skipped(.leftBehind)
             } else if uses.contains(where: { $0.service.spec.backupLabels[$0.mount?.folderName ?? ""] != nil }) {
                 data.cover = .own
+            } else if hasDump(volume), let repository = cluster?.kitRepository {
+                data.dump = kitDump(of: volume.name, on: node, to: repository.name)
             }
             return data
         }
@@ -177,6 +185,7 @@ extension ClusterTables {
                 || before.spec.labels != after.spec.labels || before.volumeBindings != after.volumeBindings
                 || before.spec.localVolumeTie != after.spec.localVolumeTie
                 || before.spec.task.isConfined != after.spec.task.isConfined
+                || before.wantedMode != after.wantedMode && !after.spec.kitDumps.isEmpty
         case (nil, .service(let service)): return !service.spec.task.container.mounts.isEmpty
         case (.cluster(let before), .cluster(let after)): return before.kitScope != after.kitScope
         case (.service, nil): return true

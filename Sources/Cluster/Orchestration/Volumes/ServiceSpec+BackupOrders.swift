@@ -6,9 +6,11 @@ extension ServiceSpec {
     ///
     /// A deployer's command must not run in another service, which an administrator may give privileges at any time.
     /// Such an order also has the label of its stack, and nodes then take the command only from that service's order.
-    public var orderedBackupLabels: [String: [String: String]] {
-        guard task.isConfined else { return backupLabels }
-        return backupLabels.mapValues { labels in
+    public var orderedBackupLabels: [String: [String: String]] { ordered(backupLabels) }
+
+    fileprivate func ordered(_ volumes: [String: [String: String]]) -> [String: [String: String]] {
+        guard task.isConfined else { return volumes }
+        return volumes.mapValues { labels in
             guard let runner = labels[BackupPolicy.Label.service.rawValue], !runner.isEmpty, runner != name else {
                 return labels
             }
@@ -20,9 +22,26 @@ extension ServiceSpec {
 extension ClusterTables {
     /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
     public func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
+        policy(of: name, on: node) { $0.orderedBackupLabels }
+    }
+
+    /// The volume's ``KitDump`` as the labels of a policy. Nil while its service is scaled to zero: the files are then at
+    /// rest, and are saved without the command.
+    public func kitDump(of name: String, on node: Node, to repository: String)
+        -> (service: ServiceID, labels: [String: String])?
+    {
+        guard let dump = policy(of: name, on: node, in: { $0.ordered($0.kitDumps) }) else { return nil }
+        let runner = dump.labels[BackupPolicy.Label.service.rawValue].flatMap { service(named: $0) }
+        if (runner ?? services[dump.service])?.wantedMode == .replicated(0) { return nil }
+        return (dump.service, KitDump.policyLabels(dump.labels, repository: repository))
+    }
+
+    private func policy(of name: String, on node: Node, in volumes: (ServiceSpec) -> [String: [String: String]])
+        -> (service: ServiceID, labels: [String: String])?
+    {
         guard let volume = ownVolumes(of: node).named(name) else { return nil }
         let found: [(service: ServiceID, labels: [String: String])] = services(naming: volume, on: node).compactMap {
-            let all = $0.spec.orderedBackupLabels
+            let all = volumes($0.spec)
             guard let labels = all[name] ?? all.keys.filter(volume.fits).max().flatMap({ all[$0] }) else { return nil }
             return ($0.id, labels)
         }

@@ -41,6 +41,12 @@ import Testing
         #expect(labels(plan) == [["swarm.backup": "/mnt/b"]] && plan.warnings.isEmpty)
     }
 
+    @Test func aCommandNeedsNoRepository() throws {
+        let plan = try load(file("{x-backup: {before: dump, freeze: 30s}}"))
+        #expect(labels(plan) == [["swarm.backup.before": "dump", "swarm.backup.freeze": "30s"]])
+        #expect(plan.services.allSatisfy { $0.spec.backupLabels.isEmpty })
+    }
+
     @Test func aLaterFileReplacesTheKeepRules() throws {
         let plan = try load(file("{x-backup: {to: /b, keep: [7d]}}"), "volumes: {data: {x-backup: {keep: [3d]}}}")
         #expect(labels(plan) == [["swarm.backup": "/b", "swarm.backup.keep": "3d"]])
@@ -59,6 +65,8 @@ import Testing
         ("{x-backup: {to: ./b}}", "volumes.data.x-backup.to must be an absolute path"),
         ("{x-backup: backups}", "volumes.data.x-backup must be an absolute path"),
         ("{x-backup: {keep: 7d}}", "compose.yml:5:10: volumes.data.x-backup.to is missing"),
+        ("{x-backup: {before: dump, keep: 7d}}", "before alone is enough"),
+        ("{x-backup: {before: dump, freeze: long}}", "volumes.data.x-backup.freeze: \"long\" is neither"),
         ("{x-backup: {to: /b, service: db}}", "has no effect without before"),
         ("{x-backup: {to: /b, before: dump}}", "needs service, since several services mount the volume: db, web"),
         ("{x-backup: {to: /b, before: dump, service: api}}", "must be a service that mounts the volume (db, web)"),

@@ -80,6 +80,13 @@ struct KeptProtection {
             {
                 changeLabels(at: index) { policy.labels.filter { BackupPolicy.isLabel($0.key) }.merging($0) { $1 } }
                 warnings.append("volume \(name) keeps its backups; its label \(Self.backupLabel)=false ends them")
+            } else if KitDump.isStated(in: policy.labels), !sent.keys.contains(where: BackupPolicy.isLabel),
+                policy.service == spec.name, tables.cluster?.kit != nil
+            {
+                changeLabels(at: index) { policy.labels.filter { BackupPolicy.isLabel($0.key) }.merging($0) { $1 } }
+                warnings.append(
+                    "volume \(name) keeps the command before its backups; `swarmctl stack deploy` without x-backup ends that"
+                )
             }
         }
     }
@@ -117,7 +124,9 @@ extension Docker.ServiceSpec {
 }
 
 extension ServiceSpec {
-    fileprivate var asksForProtection: Bool { isSticky || standbyInterval != nil || !backupLabels.isEmpty }
+    fileprivate var asksForProtection: Bool {
+        isSticky || standbyInterval != nil || !backupLabels.isEmpty || !kitDumps.isEmpty
+    }
 
     /// Whether this spec mounts the same volume in another way. A change of only its protection is on purpose.
     fileprivate func isReplaced(by mount: Mount) -> Bool {
