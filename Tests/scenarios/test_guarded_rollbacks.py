@@ -85,8 +85,16 @@ class GuardedRollbacks(RollbackCase):
     def test_renamed_database_with_the_same_image_returns(self) -> None:
         self.assertIn("it is at revision 1 again", self.renaming(tag=1))
 
-    def renaming(self, tag: int) -> str:
-        mounts = ["data:/data", "data:/var/lib/mysql"]
+    @slow
+    def test_renamed_store_keeps_its_image_until_a_user_rolls_back(self) -> None:
+        self.assertIn("_db keeps its new version", self.renaming(tag=2, is_database=False))
+        self.assertEqual((self.versions(), self.page("/format")), ({"db": "2", "web": "1"}, "2"))
+        self.swarmctl("service", "scale", f"{self.name}_db=0")
+        back = self.swarmctl("stack", "rollback", "--to", "1", self.name)
+        self.assertIn("_store returns to another image", back.stderr)
+
+    def renaming(self, tag: int, is_database: bool = True) -> str:
+        mounts = ["data:/data", "data:/var/lib/mysql"] if is_database else ["data:/data"]
         self.deploy(self.file(1, TOLERANT, volumes=mounts))
         file = self.file(2, TOLERANT, volumes=mounts, image=f"{self.name}:{tag}")
         file["services"]["db"] = file["services"].pop("store")

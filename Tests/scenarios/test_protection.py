@@ -72,6 +72,27 @@ class DeclaredProtection(LabCase):
         self.assertEqual(self.tasks(f"{self.name}_new"), [])
         self.assertNotIn(f"twin-writers/{self.name}_data", self.swarmctl("status", "--all", must_succeed=False).text)
 
+    def test_service_that_dockers_client_renames_and_changes_is_advice(self) -> None:
+        def advice() -> list[dict]:
+            own = f"joined-writer/{self.name}_data"
+            return [item for item in self.bed.get("/swarm/problems").get("Advice", []) if item["ID"] == own]
+
+        def add(file: dict, name: str, client: str) -> None:
+            self.deploy(file, client=client)
+            self.becomes(lambda: len(self.tasks(f"{self.name}_{name}")), 1)
+
+        file = self.file()
+        add(file, "db", "docker")
+        file["services"] |= self.file("worker", command="sleep 2d")["services"]
+        add(file, "worker", "swarmctl")
+        self.assertEqual(advice(), [])
+        self.swarmctl("service", "rm", f"{self.name}_worker")
+        add(self.file("new", command="sleep 1d", environment=["A=1"]), "new", "docker")
+        (item,) = advice()
+        self.assertEqual(item["Remedies"][0]["Command"], f"swarmctl service rm {self.name}_db")
+        self.swarmctl("service", "rm", f"{self.name}_db")
+        self.assertEqual(advice(), [])
+
     def test_twins_on_an_unprotected_volume_run_and_are_advice(self) -> None:
         def remedies() -> list[str]:
             own = f"twin-writers/{self.name}_data"

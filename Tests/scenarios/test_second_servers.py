@@ -92,6 +92,7 @@ class SecondServers(HostCase):
         self.run_container("--label", "com.docker.compose.project=shop")
         said = self.is_held_back(f"container {self.old}")
         self.assertIn("starts by itself. `swarmctl migrate compose`", said)
+        self.assertIn("that you have only stopped, so remove its container", said)
         self.swarmctl("stop", self.old)
         self.becomes(lambda: self.sql(f"{self.db}.1", "select * from orders"), "42")
 
@@ -157,6 +158,7 @@ class SecondServers(HostCase):
             "the problem names it",
             lambda: f"process postgres (pid {server.pid})" in self.problems(),
         )
+        self.assertIn("disable its unit", self.problems())
         self.assertEqual(self.swarmctl("status", must_succeed=False).status, 2)
         self.swarmctl("service", "update", "--detach", "--force", self.db)
         self.until(

@@ -24,7 +24,7 @@ struct VolumeSuccession {
     private(set) var handovers: [Handover] = []
     /// The volumes that a wanted service can write to and could not before.
     private(set) var gained: Set<String> = []
-    /// The sorted names of the services that keep a volume, and get another image.
+    /// The sorted names of the services that keep a volume, also under a new name, and get another image.
     let changedImages: [String]
     private let wantedNames: Set<String>
 
@@ -36,11 +36,17 @@ struct VolumeSuccession {
         let names = Set(wanted.compactMap(\.Name))
         wantedNames = names
         changedImages = wanted.filter { spec in
-            guard let old = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate,
-                let new = spec.TaskTemplate
-            else { return false }
-            return old.ContainerSpec?.Image != new.ContainerSpec?.Image
-                && !old.writableVolumes.isDisjoint(with: new.writableVolumes)
+            guard let new = spec.TaskTemplate else { return false }
+            let own = services.first { $0.Spec.Name == spec.Name }
+            let formers = own.map { [$0] } ?? services.filter { !names.contains($0.Spec.Name ?? "") && !$0.isPreDeploy }
+            return formers.contains { former in
+                guard let old = former.Spec.TaskTemplate, old.ContainerSpec?.Image != new.ContainerSpec?.Image else {
+                    return false
+                }
+                return old.writableVolumes.intersection(new.writableVolumes).contains { volume in
+                    own != nil || VolumeWriter(spec, of: volume).resembles(VolumeWriter(former.Spec, of: volume))
+                }
+            }
         }.compactMap(\.Name).sorted()
         var gains: [(volume: String, service: String, writer: VolumeWriter)] = []
         for spec in wanted {

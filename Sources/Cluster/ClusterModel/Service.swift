@@ -27,6 +27,8 @@ public struct Service: Hashable, Sendable {
     public var dataLosses: [DataLoss] = []
     /// The services whose tasks must not write to a volume together with this one's; sorted.
     public var rivals: [ServiceID] = []
+    /// The services that this one may have been meant to replace, and whose volumes it writes to all the same; sorted.
+    public var joinedWriters: [ServiceID] = []
     /// Set for jobs only.
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
@@ -91,6 +93,8 @@ extension Service: StructMessage {
         try coder.list(150, "slot_addresses", &slotAddresses)
         try coder.list(180, "sent_form", &sentForm)
         try coder.field(181, "was_last_update_unchanged", &wasLastUpdateUnchanged)
+        try coder.list(190, "joined_writers", &joinedWriters)
+        coder.uses(.joinedWriter, if: !joinedWriters.isEmpty)
         coder.uses(.sentForm, if: !sentForm.isEmpty || wasLastUpdateUnchanged)
         coder.uses(.slotAddress, if: !slotAddresses.isEmpty)
         coder.uses(.volumeProtection, if: !rivals.isEmpty)

@@ -123,6 +123,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case startStep
     /// ``KitDump``, which an older leader would not run.
     case kitDump
+    case joinedWriter
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -139,7 +140,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
-        case .startStep, .kitDump: EngineVersion(0, 9, 0)
+        case .startStep, .kitDump, .joinedWriter: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
@@ -191,6 +192,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .partialMount: "a service that mounts an image or a part of a volume"
         case .bindRecursion: "a bind with an option for the mounts below its folder"
         case .startStep: "a service with pre_start"
+        case .joinedWriter: "a service that may be another one by a new name"
         case .kitDump: "a command before the backups of a recovery kit"
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"

@@ -22,7 +22,11 @@ public struct OutsideServer<File: Hashable & Sendable>: Sendable {
     }
 
     /// The end of a message about the server.
-    public var advice: String { isOfCompose ? ". `swarmctl migrate compose` moves its project here with all data" : "" }
+    public var advice: String {
+        let move = isOfCompose ? ". `swarmctl migrate compose` moves its project here with all data" : ""
+        let remedy = containers.isEmpty ? "disable its unit" : "remove its container"
+        return "\(move). A reboot can start a server that you have only stopped, so \(remedy)"
+    }
 
     /// Another program of a database's container counts only if it both works and writes in the data.
     public func serves(_ data: Set<File>) -> Bool {

@@ -5,12 +5,17 @@ import Orchestration
 
 extension Advice {
     static func twinWriters(in tables: ClusterTables) -> [Advice] {
-        tables.runningTwins.map { source, specs in
+        writers(tables.runningTwins, .twinWriters, "run the same program")
+            + writers(tables.runningJoinedWriters, .joinedWriter, "may be one service by two names")
+    }
+
+    private static func writers(_ bySource: [String: [ServiceSpec]], _ kind: Kind, _ likeness: String) -> [Advice] {
+        bySource.map { source, specs in
             let names = specs.map(\.name).joined(separator: " and ")
-            let kind = source.hasPrefix("/") ? "folder" : "volume"
+            let noun = source.hasPrefix("/") ? "folder" : "volume"
             var advice = Advice(
-                kind: .twinWriters, subject: source,
-                summary: "Services \(names) run the same program, and write to \(kind) \(source)")
+                kind: kind, subject: source,
+                summary: "Services \(names) \(likeness), and write to \(noun) \(source)")
             advice.details = ["Two servers can destroy files that are made for one, as those of a database are."]
             let oldest = specs[0]
             advice.remedies = [

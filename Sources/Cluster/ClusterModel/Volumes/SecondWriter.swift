@@ -109,12 +109,16 @@ public struct VolumeWriter: Sendable {
         environment.filter { $0.hasPrefix("PGDATA=") } == other.environment.filter { $0.hasPrefix("PGDATA=") }
     }
 
+    /// Whether both are single writers that run versions of one image on the same path.
+    public func resembles(_ other: VolumeWriter) -> Bool {
+        !hasSeveralWriters && !other.hasSeveralWriters && targets == other.targets
+            && container.imageBaseName == other.container.imageBaseName
+    }
+
     /// Whether nothing that could give a container another role differs. The image's version may.
     private func isTwin(of other: VolumeWriter) -> Bool {
         let (own, theirs) = (container, other.container)
-        guard !hasSeveralWriters, !other.hasSeveralWriters, targets == other.targets,
-            own.imageBaseName == theirs.imageBaseName, command == other.command, environment == other.environment
-        else { return false }
+        guard resembles(other), command == other.command, environment == other.environment else { return false }
         return own.hostname == theirs.hostname && own.workingDirectory == theirs.workingDirectory
             && own.configs.map(\.id) == theirs.configs.map(\.id) && mountSources == other.mountSources
     }

@@ -11,7 +11,7 @@ enum RollbackFate: CaseIterable {
     case onTrial
     /// The service is rolled back, or another command has taken it over.
     case settled
-    /// A database keeps its new image.
+    /// A database or a renamed service keeps its new image.
     case kept
     /// The former version has failed, and the new one is back.
     case forwarded
@@ -57,7 +57,7 @@ extension StoredDeployment {
         let waiting = isFinished ? [] : names(.waiting)
         let removed = names(.kept).filter { name in changes.contains { $0.name == name && $0.fingerprint == nil } }
         var lines = names(.kept).filter { !removed.contains($0) }.map {
-            "\($0) keeps its new version: the database has run on its new image, and the former one could damage its data."
+            "\($0) keeps its new version: it has run on its new image, and the former one could damage its data."
         }
         lines += names(.forwarded).map {
             "\($0) is at its new version again: the former one failed, perhaps because the data is already converted."

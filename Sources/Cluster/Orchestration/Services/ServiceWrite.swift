@@ -34,6 +34,7 @@ public struct ServiceWrite: Sendable {
     public func service(_ id: ServiceID, in tables: ClusterTables, now: Timestamp) -> Service {
         var service = ServiceUpdates.created(id, spec, now: tables.startOfRun(of: spec, at: now))
         service.bind(bindings)
+        service.joinedWriters = rivals(in: tables).joinedWriters(of: service)
         return noted(in: service, replacing: nil)
     }
 

@@ -80,6 +80,23 @@ public struct VolumeRivals {
             }
     }
 
+    /// The value of `Service.joinedWriters` for a new service. Docker's client does not say whether the stack's other
+    /// services are still in its file, and shows no warning of a creation. So a service that was renamed and changed looks
+    /// like an added worker: it starts, and gets advice.
+    public func joinedWriters(of service: Service) -> [ServiceID] {
+        let task = service.spec.task
+        guard !isReviewed, !task.stack.isEmpty, !task.writtenStores.isEmpty, !service.spec.mode.isJob,
+            StoredFeature.refusal(of: [.joinedWriter], in: tables) == nil
+        else { return [] }
+        return tables.services.sorted.filter { other in
+            guard other.spec.task.stack == task.stack else { return false }
+            return task.stores(sharedWith: other.spec.task).contains { store in
+                service.spec.writer(of: store.own).resembles(other.spec.writer(of: store.other))
+                    && hasRun(other, on: store.own)
+            }
+        }.map(\.id)
+    }
+
     private func changesStores(_ service: Service) -> Bool {
         let had = tables.services[service.id]?.spec.task.writtenStores ?? []
         return !gains(of: service).isEmpty || had.count > service.spec.task.writtenStores.count
@@ -185,7 +202,16 @@ public struct VolumeRivals {
 
 extension ClusterTables {
     /// The twins that run on one node and write to the same files, oldest first, by volume or folder.
-    public var runningTwins: [String: [ServiceSpec]] {
+    public var runningTwins: [String: [ServiceSpec]] { runningWriters { _, _, areTwins in areTwins } }
+
+    /// Like ``runningTwins``, for the other pairs of `Service.joinedWriters`.
+    public var runningJoinedWriters: [String: [ServiceSpec]] {
+        runningWriters { one, other, areTwins in
+            !areTwins && (one.joinedWriters.contains(other.id) || other.joinedWriters.contains(one.id))
+        }
+    }
+
+    private func runningWriters(where isPair: (Service, Service, _ areTwins: Bool) -> Bool) -> [String: [ServiceSpec]] {
         var writers: [String: [(service: Service, store: WrittenStore, nodes: Set<NodeID>)]] = [:]
         for service in services.sorted where !service.spec.mode.isJob && !service.spec.sharesVolumes {
             for store in service.spec.task.writtenStores {
@@ -200,7 +226,8 @@ extension ClusterTables {
                 let hasTwin = all.contains { other in
                     other.service.id != own.service.id && !own.nodes.isDisjoint(with: other.nodes)
                         && own.store.overlaps(other.store)
-                        && writer.hasFiles(of: other.service.spec.writer(of: other.store))
+                        && isPair(
+                            own.service, other.service, writer.hasFiles(of: other.service.spec.writer(of: other.store)))
                 }
                 if hasTwin { twins.append(own.service) }
             }
