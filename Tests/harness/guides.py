@@ -9,7 +9,7 @@ import select
 import signal
 import subprocess
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -117,23 +117,40 @@ class Shell:
         return output[: end.start()].decode(errors="replace")
 
 
-def read_page(name: str, replacements: Iterable[tuple[str, str]] = ()) -> list[File | Command]:
-    """Takes a path from the project's root. `replacements` turn the page's addresses into those of the lab."""
+def read_page(
+    name: str, replacements: Iterable[tuple[str, str]] = (), sections: Sequence[str] = ()
+) -> list[File | Command]:
+    """Takes a path from the project's root. `replacements` turn the page's addresses into those of the lab.
+
+    `sections` chooses parts of the page by their headings, each without its subsections.
+    """
     page = (ROOT / name).read_text()
+    if sections:
+        parts = dict(part.split("\n", 1) for part in re.split(r"^##+ ", page, flags=re.MULTILINE))
+        page = "".join(parts[heading] for heading in sections)
     for shown, real in replacements:
         page = page.replace(shown, real)
     return steps_of(page)
 
 
 def follow(
-    steps: list[File | Command], folder: Path, environment: Mapping[str, str], seconds: float = TIMEOUT_SECONDS
+    steps: Sequence[File | Command | Callable[[], object]],
+    folder: Path,
+    environment: Mapping[str, str],
+    seconds: float = TIMEOUT_SECONDS,
 ) -> None:
-    """Stops at a command that fails, unless `echo $?` follows it. Reports all output that differs from the page."""
+    """Stops at a command that fails, unless `echo $?` follows it. Reports all output that differs from the page.
+
+    A test may put functions among the steps, to act or check between two commands.
+    """
     if not any(isinstance(step, Command) and step.output for step in steps):
         raise Fault("the page shows no command with its output")
     faults, handles = [], {}
     with Shell(folder, environment) as shell:
         for step, following in zip(steps, [*steps[1:], None], strict=True):
+            if callable(step):
+                step()
+                continue
             if isinstance(step, File):
                 (folder / step.name).parent.mkdir(parents=True, exist_ok=True)
                 (folder / step.name).write_text(step.content)

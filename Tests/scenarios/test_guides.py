@@ -119,7 +119,17 @@ class LongGuides(GuideCase):
     @unittest.skipUnless(POSTGRES.exists() and shutil.which("restic"), "needs PostgreSQL and restic: make bench-deps")
     def test_database(self) -> None:
         build_postgres(self)
-        self.follow("docs/data/database.md", ("/mnt/backup", str(self.folder / "backup")))
+        self.addCleanup(self.swarmctl, "stack", "rm", "shop")
+        # Tests/peers/databases/test_recipes.py runs the other sections.
+        sections = (
+            "Deploy it",
+            "Connect to it",
+            "Check the copy and the backups",
+            "Restore a backup",
+            "Move it for maintenance",
+        )
+        steps = read_page("docs/data/database.md", [("/mnt/backup", str(self.folder / "backup"))], sections)
+        follow(steps, self.folder, self.variables())
 
 
 @slow

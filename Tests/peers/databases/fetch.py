@@ -23,7 +23,7 @@ NEEDED = re.compile(r"lib(?!llvm|z3|.*perl)|zlib|postgresql|mariadb|redis|nginx|
 POSTGRES = """usr/lib/postgresql/*/bin/* usr/lib/postgresql/*/lib/plpgsql.so usr/lib/postgresql/*/lib/dict_snowball.so
     usr/share/postgresql/[0-9]* usr/share/zoneinfo/UTC"""
 MARIADB = """usr/sbin/mariadbd usr/bin/mariadb usr/bin/mariadb-install-db usr/bin/mariadb-upgrade usr/bin/mariadb-check
-    usr/bin/my_print_defaults usr/share/mysql usr/share/mariadb"""
+    usr/bin/mariadb-dump usr/bin/my_print_defaults usr/share/mysql usr/share/mariadb"""
 REDIS = "usr/bin/redis-server usr/bin/redis-cli"
 # Each archive's files, by release. A library comes from the first release that has it.
 CONTENTS = {
@@ -104,7 +104,8 @@ def pack(archive: Path, contents: dict[Path, str]) -> None:
 
 
 def main() -> None:
-    if all((ARCHIVES / f"{name}.tar").exists() for name in CONTENTS):
+    stamp = ARCHIVES / "contents.txt"
+    if stamp.exists() and stamp.read_text() == repr(CONTENTS):
         return
     print("getting PostgreSQL, MariaDB, Redis, Django and nginx from Debian 12 and 13", flush=True)
     ARCHIVES.parent.mkdir(exist_ok=True)
@@ -114,6 +115,7 @@ def main() -> None:
         (work / "new").mkdir()
         for name, contents in CONTENTS.items():
             pack(work / f"new/{name}.tar", {work / release: patterns for release, patterns in contents.items()})
+        (work / "new" / stamp.name).write_text(repr(CONTENTS))
         shutil.rmtree(ARCHIVES, ignore_errors=True)
         (work / "new").rename(ARCHIVES)
 

@@ -4,6 +4,7 @@
 [ "$1" = mariadbd ] || exec "$@"
 data=/var/lib/mysql
 become_server $data "$@"
+[ -z "${MARIADB_ROOT_PASSWORD_FILE:-}" ] || MARIADB_ROOT_PASSWORD=$(cat "$MARIADB_ROOT_PASSWORD_FILE")
 
 start_temporary_server() {
     mariadbd --skip-networking "$@" &
@@ -24,7 +25,8 @@ if [ ! -d $data/mysql ]; then
     echo "$MARIADB_MAJOR" >$data/major
     start_temporary_server
     mariadb -u root -e "CREATE DATABASE $MARIADB_DATABASE;
-        GRANT ALL ON $MARIADB_DATABASE.* TO $MARIADB_USER IDENTIFIED BY '$MARIADB_PASSWORD';
+        ${MARIADB_USER:+GRANT ALL ON $MARIADB_DATABASE.* TO $MARIADB_USER IDENTIFIED BY '$MARIADB_PASSWORD';}
+        GRANT ALL ON *.* TO root IDENTIFIED BY '$MARIADB_ROOT_PASSWORD';
         SET PASSWORD = PASSWORD('$MARIADB_ROOT_PASSWORD')"
     initialize mariadb -u root -p"$MARIADB_ROOT_PASSWORD" "$MARIADB_DATABASE"
     stop_temporary_server

@@ -4,6 +4,7 @@
 [ "$1" = postgres ] || exec "$@"
 become_server "$PGDATA" "$@"
 export PGUSER="${POSTGRES_USER:-postgres}"
+[ -z "${POSTGRES_PASSWORD_FILE:-}" ] || POSTGRES_PASSWORD=$(cat "$POSTGRES_PASSWORD_FILE")
 cd /tmp
 
 create() {
