@@ -5,7 +5,7 @@ import shutil
 import unittest
 from collections.abc import Callable
 
-from harness import LabCase, slow
+from harness import LabCase, eventually, slow
 from harness.guides import Command, File, follow, read_page
 from peers.databases.cell import IMAGES
 from peers.databases.fetch import ARCHIVES
@@ -83,7 +83,7 @@ class RecipeCase(LabCase):
     def await_orders(self) -> set[str]:
         """Waits until the client has written again, and returns all its acknowledged orders."""
         known = self.acknowledged()
-        self.until("the client writes", lambda: len(self.acknowledged() - known) >= 3)
+        eventually(lambda: self.assertGreaterEqual(len(self.acknowledged() - known), 3))
         return self.acknowledged()
 
     def check_orders(self, wanted: set[str] | None = None) -> None:

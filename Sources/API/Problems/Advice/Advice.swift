@@ -32,6 +32,7 @@ package struct Advice: Hashable, Sendable {
         case repeatedWork = "repeated-work"
         case sharedAccount = "shared-account"
         case skippedRuns = "skipped-runs"
+        case joinedWriter = "joined-writer"
         case twinWriters = "twin-writers"
         case twoManagers = "two-managers"
         case unsavedData = "unsaved-data"
