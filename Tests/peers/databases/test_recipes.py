@@ -134,7 +134,7 @@ class NightlyDumps(RecipeCase):
 
     def check_failure(self, stack: str, program: str) -> None:
         """A dump that breaks off fails its backup, and leaves the last one."""
-        task, look = f"{stack}_db.1", ("cksum", f"/dumps/{stack}.sql")
+        task, look = f"{stack}_db.1", ("md5sum", f"/dumps/{stack}.sql")
         good = self.swarmctl("exec", task, *look).text
         script = 'file=$(which $0); mv $file $file.real; echo "echo partial; exit 1" >$file; chmod +x $file'
         self.swarmctl("exec", task, "sh", "-c", script, program)
@@ -166,7 +166,7 @@ class NightlyDumps(RecipeCase):
 
         def start_client() -> None:
             self.swarmctl("stack", "rm", "shop")
-            self.becomes(lambda: self.mariadb("CREATE TABLE orders (item text)"), "")
+            self.mariadb("CREATE TABLE orders (item text)")
             self.build_client("wiki-web:1", WIKI)
             self.client_name = "writer"
             options = ("--name", "writer", "--network", "wiki_default", "--secret", "db-password")

@@ -23,6 +23,7 @@ ARG VERSION
 ENV MARIADB_MAJOR=${VERSION}
 COPY my.cnf /etc/
 COPY mariadb.sh /usr/local/bin/docker-entrypoint.sh
+RUN printf '#!/bin/sh\nnetstat -ltn | grep -q :3306\n' >/bin/healthcheck.sh && chmod +x /bin/healthcheck.sh
 RUN mkdir -p /var/lib/mysql && chown server:server /var/lib/mysql
 VOLUME /var/lib/mysql
 EXPOSE 3306
