@@ -81,7 +81,7 @@ class KitDumps(CoverageCase):
             self.assertEqual(self.saved(dumps, "order"), f"{item}\n")
 
         self.swarmctl("exec", f"{service}.1", "mv", "/data/order", "/data/moved")
-        self.fails_with(f"{dumps} on n1 is not backed up: the command before", self.swarmctl, "kit", "backup")
+        self.fails_with(f"{dumps} on n1 is not backed up: n1: the command before", self.swarmctl, "kit", "backup")
         self.assertEqual(self.saved(f"{self.name}_data", "moved"), "spoon\n")
         # Another repository makes the scheduled backup due.
         other = ("kit", "create", "other.kit", "--to", self.folder / "other")

@@ -138,7 +138,7 @@ class NightlyDumps(RecipeCase):
         good = self.swarmctl("exec", task, *look).text
         script = 'file=$(which $0); mv $file $file.real; echo "echo partial; exit 1" >$file; chmod +x $file'
         self.swarmctl("exec", task, "sh", "-c", script, program)
-        self.fails_with("is not backed up: the command before the backup", self.swarmctl, "kit", "backup")
+        self.fails_with("the command before the backup", self.swarmctl, "kit", "backup")
         self.assertEqual(self.swarmctl("exec", task, *look).text, good)
         self.swarmctl("exec", task, "sh", "-c", "file=$(which $0); mv $file.real $file", program)
 
