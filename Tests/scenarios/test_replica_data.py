@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from harness import IMAGE, LabCase, Result, eventually, slow
+from harness.hosts import HostCase
 
 # The first task on a volume leaves its host name there.
 MARK = "[ -e /d/mark ] || hostname >/d/mark"
@@ -226,7 +227,7 @@ class ReplicaVolumes(DataCase):
         self.becomes(self.marks, marks)
 
 
-class AnonymousVolumes(DataCase):
+class AnonymousVolumes(DataCase, HostCase):
     """Nodes report an anonymous volume only once it is written, which may be after the next task has got its node."""
 
     budget_seconds = 60
@@ -234,13 +235,14 @@ class AnonymousVolumes(DataCase):
     def availability(self, node: str, state: str) -> None:
         self.swarmctl("node", "update", f"--availability={state}", node)
 
-    def begin_on_the_fuller_node(self, replicas: int) -> list[str]:
+    def begin_on_the_fuller_node(self, replicas: int, *volumes: str) -> list[str]:
         """Returns the host names, which the tasks write when they stop."""
         script = "trap 'hostname >>/d/ended; exit' TERM; sleep 1d & wait"
-        member = service("/d", deploy={"replicas": replicas}) | {"command": ["sh", "-c", script]}
+        member = service("/d", *volumes, deploy={"replicas": replicas}) | {"command": ["sh", "-c", script]}
         self.addCleanup(self.availability, "n1", "active")
         self.availability("n1", "pause")
-        self.deploy({"services": {"m": member, "filler": service(deploy={"replicas": 3})}})
+        services = {"m": member, "filler": service(deploy={"replicas": 3})}
+        self.deploy({"services": services, "volumes": {volume.split(":")[0]: {} for volume in volumes}})
         self.availability("n1", "active")
         return [self.read(f"m.{slot + 1}", "/etc/hostname") for slot in range(replicas)]
 
@@ -251,6 +253,52 @@ class AnonymousVolumes(DataCase):
 
     def test_an_update_keeps_what_a_task_first_writes_when_it_stops(self) -> None:
         self.update_after_first_write(replicas=1)
+
+    def drain_before_first_write(self, *volumes: str) -> None:
+        names = self.begin_on_the_fuller_node(1, *volumes)
+        self.addCleanup(self.availability, "n2", "active")
+        self.availability("n2", "drain")
+        self.becomes(lambda: self.places("m"), ["n1"])
+        self.assertEqual([self.read("m.1", "/d/ended")], names)
+
+    def test_a_drain_moves_what_a_task_first_writes_when_it_stops(self) -> None:
+        self.drain_before_first_write()
+
+    @slow
+    def test_it_follows_a_named_volume_too(self) -> None:
+        self.drain_before_first_write("rows:/rows")
+
+    def test_a_volume_with_the_images_files_is_renewed_until_it_is_written(self) -> None:
+        script = "trap '[ ! -e /save ] || hostname >/bin/ended; exit' TERM; sleep 1d & wait"
+        self.deploy({"services": {"m": service("/bin", node="n2") | {"command": ["sh", "-c", script]}}})
+        self.swarmctl("exec", f"{self.name}_m.1", "touch", "/save")
+        name = self.read("m.1", "/etc/hostname")
+        self.swarmctl("service", "update", "--force", f"{self.name}_m")
+        self.assertEqual(self.read("m.1", "/bin/ended"), name)
+
+    @slow
+    def test_replicas_keep_their_volumes_if_their_node_reboots_during_an_update(self) -> None:
+        def marks() -> list[str]:
+            return [self.read(f"m.{slot}", "/d/mark") for slot in (1, 2, 3)]
+
+        def versions() -> list[str]:
+            return [self.swarmctl("exec", f"{name}.{slot}", "sh", "-c", "echo $VERSION").text for slot in (1, 2, 3)]
+
+        def is_updating() -> bool:
+            return len(self.bed.get("/tasks", filters={"service": [name]})) > 3
+
+        name = f"{self.name}_m"
+        pace = {"replicas": 3, "update_config": {"parallelism": 3, "failure_action": "continue"}}
+        self.deploy({"services": {"m": service("/d", script=MARK, node="n2", deploy=pace)}})
+        before = eventually(marks)
+        self.becomes(lambda: self.swarmctl("volume", "ls", "--cluster").text.count(name), 3)
+        # The node prepares the update's tasks while the managers restart the old version.
+        self.crash_node("n2")
+        self.swarmctl("service", "update", "--detach", "--env-add=VERSION=2", name)
+        self.becomes(is_updating, True)
+        self.start("n2")
+        self.becomes(versions, ["2"] * 3)
+        self.assertEqual(marks(), before)
 
     def test_replicas_keep_it_too_and_scaling_reports_no_loss(self) -> None:
         self.update_after_first_write(replicas=2)

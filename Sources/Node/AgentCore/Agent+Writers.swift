@@ -66,7 +66,8 @@ extension Agent {
         guard !isMutant("STOPPING_PREDECESSOR_IGNORED"), task.desiredState == .running, task.handsOnVolumes else {
             return task
         }
-        let others = otherTasks(inSlotOf: task)
+        // A task that is only prepared does not start before this one has ended.
+        let others = otherTasks(inSlotOf: task).filter { $0.task.desiredState >= .running }
         if others.isEmpty || others.contains(where: \.isWantedRunning) { return task }
         var successor = task
         successor.desiredState = .ready

@@ -118,6 +118,11 @@ extension Simulation {
         where task.spec.isLooseReplica && task.nodeID != nil && tables.tasks[task.id]?.nodeID == nil {
             replicas.notePlacement(of: task, in: tables, at: now)
         }
+        for case .update(.task(let task), _) in changes
+        where task.spec.savesAtStop && task.desiredState == .running && tables.tasks[task.id]?.desiredState != .running
+        {
+            replicas.noteRelease(of: task, in: tables)
+        }
     }
 
     func checkStart(of claim: SimulatedVolumes.Claim, on machine: SimulatedAgent) {

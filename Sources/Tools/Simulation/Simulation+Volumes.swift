@@ -99,7 +99,13 @@ extension Simulation {
                 target: "/var/lib/postgresql/data")
         ]
         spec.task.container = container
-        if options.kind == .mounts, !options.isOfTakeovers, shared == nil, chance.percent(20) {
+        if options.hasSavers, shared == nil {
+            makeCache(of: &spec)
+            spec.mode = .replicated(UInt64(chance.pick(1...Int(Self.mostReplicas))))
+            spec.task.container.labels[TaskSpec.saverLabel] = ["filled", "", nil][chance.pick(0...2)]
+            if !spec.task.savesAtStop { spec.update.order = .startFirst }
+            spec.task.container.mounts[0] = Mount(source: .volume(name: "", copiesImageContent: true), target: "/data")
+        } else if options.kind == .mounts, !options.isOfTakeovers, shared == nil, chance.percent(20) {
             makeCache(of: &spec)
         } else {
             if options.hasReplicas, shared == nil { replicate(&spec) }

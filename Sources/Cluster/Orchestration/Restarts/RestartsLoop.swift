@@ -122,11 +122,18 @@ public struct RestartsLoop: CachingLoop {
         let relieved = slot.filter {
             task.awaitsPredecessor && $0.isActive && $0.status.state.isTerminal && task.mayTakeOver(from: $0)
         }.map { Change.update($0.desiring(.shutdown)) }
-        if let home = tables.homeOfLateWrite(missedBy: task, in: slot, now: now) {
+        switch LateWrite(missedBy: task, in: slot, tables, now: now, random: &random) {
+        case .move(let cluster):
+            // A batch takes one change of the cluster, so this may have to wait for the next.
+            agenda.repeatNextRun(TaskSlot(of: task))
+            return batch.add([.update(.cluster(cluster), bySpec: false), .update(task)] + relieved)
+        case .wait: return
+        case .placeAgain(let home):
             var successor = TaskFactory.successor(
                 of: task, service, on: tables.nodes[home], desired: .ready, now: now, random: &random)
             successor.preferredNode = home
-            return batch.add([.update(task.dropped), .create(.task(successor))] + relieved)
+            return batch.add([.update(task.desiring(.remove)), .create(.task(successor))] + relieved)
+        case nil: break
         }
         let stripped = task.networks.contains(where: \.isInherited) ? task.takingAddresses(from: slot) : []
         batch.add(stripped + [Change.update(task.desiring(.running))] + relieved)

@@ -163,7 +163,7 @@ extension TransferPass {
     ) -> VolumeTransfer {
         guard let source else { return lost(transfer, on: target) }
         let tasks = transfer.slots.flatMap(tables.tasks(in:))
-        let needed = tasks.filter(\.isActive).flatMap { tables.volumeNames(of: $0, on: source) }
+        let needed = tasks.filter(\.isActive).flatMap { tables.volumesToMove(for: $0, from: source) }
         // An update that gives an anonymous volume a name does so on the source, and prepares its task there.
         let named = tasks.filter { $0.isActive && $0.nodeID == source.id }.flatMap(\.volumeBindings)
             .filter { $0.choice.map { transfer.volumes.contains($0.source) } == true }.map(\.volume)

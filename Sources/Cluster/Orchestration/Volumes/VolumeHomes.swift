@@ -91,32 +91,6 @@ extension ClusterTables {
         return (text, Cause(TaskCause.volumeNodeUnavailable, subject: home.hostname))
     }
 
-    /// The node of a prepared task's ended predecessor, if that has left a written anonymous volume, and the task is on
-    /// another node. Nodes report such a volume only once it is written, and a program may first write when it stops.
-    ///
-    /// - Parameter slot: the tasks of the slot, oldest first.
-    func homeOfLateWrite(missedBy task: ClusterTask, in slot: [ClusterTask], now: Timestamp) -> NodeID? {
-        guard task.awaitsPredecessor, task.slot > 0, task.volumeBindings.isEmpty, task.preferredNode == nil,
-            !task.isCanary, task.spec.networkOwner == nil,
-            services[task.serviceID]?.spec.handsOnVolumes == true,
-            let former = slot.last(where: {
-                $0.status.container != nil && $0.desiredState != .remove && $0.id != task.id
-            }),
-            let home = former.nodeID.flatMap({ nodes[$0] }), home.id != task.nodeID,
-            home.satisfies(task.spec.placement), !home.isHandingOver,
-            // A drain moves only the volumes of running tasks, so the next one would wait without end.
-            home.isAvailable,
-            volumeNames(of: task, on: home).compactMap({ ownVolume($0, on: home.id) })
-                .contains(where: { $0.isAnonymous && $0.hasData }),
-            transfer(leading: task) == nil, StoredFeature.refusal(of: [.rebalance], in: self) == nil
-        else { return nil }
-        // The scheduler may have left that node for a reason, and the task would then not run at all.
-        let hasFailedThere = tasks(on: home.id).contains {
-            $0.serviceID == task.serviceID && $0.serviceVersion == task.serviceVersion && $0.hasFailed
-        }
-        return !hasFailedThere && hasRoom(for: task, now: now, on: { $0.id == home.id }) ? home.id : nil
-    }
-
     /// The node on which another service's task is about to create a volume that this task also mounts. They share it
     /// only on the same node.
     ///

@@ -5,7 +5,7 @@ public import Primitives
 /// Leads moves of volumes through their phases, starts them for drained nodes, keeps a standby copy of the volumes that
 /// ask for one, and hands the volumes of lost nodes over to these copies.
 ///
-/// Besides users' requests and rebalances (``VolumeMoves``), this is the only writer of `Cluster.transfers`. It also writes the
+/// Besides the callers of ``VolumeMoves``, this is the only writer of `Cluster.transfers`. It also writes the
 /// successors of tasks whose volumes move, and stops those tasks.
 public struct VolumesLoop: ControlLoop, FencingLoop {
     var steadySince = Timestamp.zero

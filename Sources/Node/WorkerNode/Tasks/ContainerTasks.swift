@@ -237,7 +237,7 @@ public final class ContainerTasks: Sendable {
             throw error
         }
         containers.withLock { $0[task.id] = made.container }
-        provisional.withLock { $0[task.id] = sources == [] ? nil : (secrets, configs, sources) }
+        provisional.withLock { $0[task.id] = task.desiredState < .running ? (secrets, configs, sources) : nil }
         unconnected.withLock { $0[task.id] = awaitsAddress ? (made, configuration) : nil }
         unjoined.withLock { $0[task.id] = task.ownerTask == nil ? nil : configuration }
         tell(task, .created)
@@ -260,10 +260,17 @@ public final class ContainerTasks: Sendable {
         return (container, record)
     }
 
+    /// Whether a prepared task's container has other binds or anonymous volumes than it would get now.
+    private func isOutdated(_ task: ClusterTask, boundTo sources: [FileIdentity?]?) async throws -> Bool {
+        let container = ContainerTasks.containerID(of: task.id)
+        if volumes.hasOutdatedVolume(container, bindings: task.volumeBindings) { return true }
+        return try await boundSources(of: asOnThisNode(task)) != sources
+    }
+
     /// - Parameter isEnding: whether the machine is going down.
     func start(_ id: TaskID, isEnding: @Sendable () async -> Bool = { false }) async throws -> ContainerStatus {
         if let (secrets, configs, sources) = provisional.withLock({ $0.removeValue(forKey: id) }),
-            try await boundSources(of: asOnThisNode(find(id).record.task)) != sources
+            try await isOutdated(find(id).record.task, boundTo: sources)
         {
             let (container, record) = try find(id)
             await host.end(container, of: id)

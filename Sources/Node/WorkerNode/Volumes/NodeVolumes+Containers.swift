@@ -1,3 +1,4 @@
+import AgentCore
 public import ClusterModel
 import LinuxSystem
 import Logging
@@ -82,6 +83,7 @@ extension NodeVolumes {
                         try identities.assign(data.identity, .task, isWritten: true, to: name)
                     }
                     try folders.reclaim(name)
+                    if let inheritance = wish.inheritance { claims.setPrepared(inheritance.startsAfterFormer, user.id) }
                     try claims.change(user, isDurable: !isTask) { record in
                         record.user = user
                         record.hasEnded = false
@@ -220,6 +222,7 @@ extension NodeVolumes {
             let folder = BoundFolder(user: container, target: claim.target)
             if bound.withLock({ $0.remove(folder) }) != nil, let volume = try? folders.find(claim.volume) {
                 report("unmount", volume, ["container": container], of: record.user)
+                if claim.isAnonymous { noteEnd(of: container, on: volume.name) }
             }
             guard claim.mount != nil else { continue }
             do {
@@ -282,7 +285,7 @@ extension NodeVolumes {
                 else { return }
                 if let slot = volume.slot, isWritten(volume.name) {
                     // Removing a replacement task that was never needed leaves the slot's volume in use.
-                    let isWanted = !isSlotGone || claims.writer(of: volume.name, besides: container) != nil
+                    let isWanted = !isSlotGone || claims.use(of: volume.name, besides: container) != .unused
                     if !isWanted || current(of: slot) != volume.name { try folders.abandon(volume.name) }
                 } else if claims.users(of: volume.name).isEmpty {
                     try await removeHere(volume, force: false)

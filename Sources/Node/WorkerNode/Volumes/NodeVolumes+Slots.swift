@@ -1,3 +1,4 @@
+import AgentCore
 public import ClusterModel
 import LinuxSystem
 import Logging
@@ -6,21 +7,48 @@ import Synchronization
 
 /// Anonymous volumes that a service's task passes on to the next task of its slot.
 extension NodeVolumes {
-    /// The slot's volume to inherit; nil if there is none, if it holds only an image's unchanged content, or if its
-    /// container keeps running alongside the new one.
+    private func volumes(of slot: VolumeSlot) -> SlotVolumes {
+        let all = catalog.volumes(of: slot).map { name in
+            SlotVolumes.Entry(
+                name: name, content: identities.wasWritten(name) ? .written : content(of: name),
+                isOutlived: folders.isOutlived(name))
+        }
+        return SlotVolumes(newestFirst: all)
+    }
+
+    /// The slot's volume to inherit; nil if the container gets a new one.
     func inherited(_ inheritance: VolumeInheritance, by user: VolumeUser) -> String? {
-        guard let volume = current(of: inheritance.slot), content(of: volume) != .ofImage else { return nil }
-        return inheritance.startsAfterFormer || claims.writer(of: volume, besides: user.id) == nil ? volume : nil
+        volumes(of: inheritance.slot).inherited(startsAfterFormer: inheritance.startsAfterFormer) {
+            claims.use(of: $0, besides: user.id)
+        }
     }
 
-    /// The volume for the slot's next task. A volume with written data takes precedence over a newer one whose task
-    /// never ran.
-    func current(of slot: VolumeSlot) -> String? {
-        let volumes = catalog.volumes(of: slot)
-        return volumes.first(where: isWritten) ?? volumes.first
+    /// See ``SlotVolumes/current``.
+    func current(of slot: VolumeSlot) -> String? { volumes(of: slot).current }
+
+    /// Marks the volume of an ended container if its slot goes on with another one.
+    func noteEnd(of container: String, on name: String) {
+        guard let slot = catalog.slot(of: name),
+            volumes(of: slot).isOutlived(name, use: { claims.use(of: $0, besides: container) })
+        else { return }
+        do {
+            try folders.markOutlived(name)
+        } catch { log.error("cannot mark the volume \(name), whose slot goes on with another one: \(error)") }
     }
 
-    /// Releases the claims of a task that never ran. Otherwise it would count as a writer of its slot's volumes.
+    /// Whether a prepared container has another anonymous volume than the one with its slot's data.
+    ///
+    /// - Parameter bindings: its task's present ones.
+    func hasOutdatedVolume(_ container: String, bindings: [VolumeBinding]) -> Bool {
+        (claims[container]?.claims ?? []).contains { (claim: VolumeClaim) -> Bool in
+            guard claim.isAnonymous, let slot = catalog.slot(of: claim.volume) else { return false }
+            return volumes(of: slot).outdates(claim.volume, bound: bindings.at(claim.target)?.volume) {
+                claims.use(of: $0, besides: container)
+            }
+        }
+    }
+
+    /// Releases the claims of a task that never ran. Otherwise it would keep its slot's volumes in use.
     public func withdraw(_ container: String) async {
         await unmount(for: container)
         guard let user = claims[container]?.user, user.kind == .task else { return }
@@ -46,7 +74,7 @@ extension NodeVolumes {
         volume.slot != nil && folders.abandonedAt(volume.name) == nil && isWritten(volume.name)
     }
 
-    private func content(of volume: String) -> VolumeWrites.Content {
+    private func content(of volume: String) -> SlotVolumes.Content {
         writes.content(of: folders.data(volume), filledAt: folders.fillMarker(volume))
     }
 
@@ -70,31 +98,28 @@ extension NodeVolumes {
     /// Whether another task may write to one of the container's anonymous volumes.
     func sharesSlotVolume(_ container: String) -> Bool {
         (claims[container]?.claims ?? []).contains {
-            $0.isAnonymous && claims.writer(of: $0.volume, besides: container) != nil
+            $0.isAnonymous && claims.use(of: $0.volume, besides: container) != .unused
         }
     }
 
-    /// Waits until no other task writes to the container's anonymous volumes. Call before the start: the container may
-    /// have been created while its predecessor ran.
+    /// Waits until no other task writes to the container's anonymous volumes, and makes it their writer. Call before
+    /// the start: the container may have been created while its predecessor ran.
     ///
     /// - Throws: ``Failure`` naming the other task, if it does not exit in time.
     public func awaitHandover(to container: String) async throws {
         let end = Clock.now + VolumeLimits.handoverTimeout
-        for claim in claims[container]?.claims ?? [] where claim.isAnonymous {
-            while let other = claims.writer(of: claim.volume, besides: container) {
-                guard Clock.now < end else {
-                    let remedy =
-                        other.serviceName.flatMap { $0 == claims[container]?.user.serviceName ? nil : $0 }
-                        .map { "if this service replaces \($0), run `swarmctl service rm \($0)`" }
-                        ?? "stop it first, or give the service the label \(SlotHomes.label)=false, with which each task "
-                        + "gets an empty volume"
-                    throw Failure(
-                        .failedPrecondition,
-                        "\(other.name) still writes to the volume for \(claim.target), and two tasks must not: \(remedy)"
-                    )
-                }
-                try await Clock.sleep(for: VolumeLimits.handoverInterval)
+        while let (other, target) = claims.beginWriting(container) {
+            guard Clock.now < end else {
+                let remedy =
+                    other.serviceName.flatMap { $0 == claims[container]?.user.serviceName ? nil : $0 }
+                    .map { "if this service replaces \($0), run `swarmctl service rm \($0)`" }
+                    ?? "stop it first, or give the service the label \(SlotHomes.label)=false, with which each task "
+                    + "gets an empty volume"
+                throw Failure(
+                    .failedPrecondition,
+                    "\(other.name) still writes to the volume for \(target), and two tasks must not: \(remedy)")
             }
+            try await Clock.sleep(for: VolumeLimits.handoverInterval)
         }
     }
 

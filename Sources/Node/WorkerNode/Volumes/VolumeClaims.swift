@@ -1,3 +1,4 @@
+import AgentCore
 import DockerSchema
 import LinuxSystem
 import Primitives
@@ -69,6 +70,9 @@ struct ContainerVolumes: Hashable, Codable {
 final class VolumeClaims: Sendable {
     private let folder: String
     private let known = Mutex<[String: ContainerVolumes]>([:])
+    /// The containers that wait for a predecessor; see ``SlotVolumes/Use/prepared``. They do not outlive the daemon.
+    /// This lock is taken before that of `known`.
+    private let prepared = Mutex<Set<String>>([])
 
     init(folder: String) {
         self.folder = folder
@@ -138,7 +142,10 @@ final class VolumeClaims: Sendable {
     /// Records that a task has exited. That holds even if the write fails, or else its volumes could not leave a full
     /// disk; the next daemon learns it from the container.
     func noteEnd(of user: VolumeUser) throws(Failure) {
-        defer { known.withLock { $0[user.id]?.hasEnded = true } }
+        defer {
+            known.withLock { $0[user.id]?.hasEnded = true }
+            setPrepared(false, user.id)
+        }
         try change(user, isDurable: false) { $0.hasEnded = true }
     }
 
@@ -158,12 +165,41 @@ final class VolumeClaims: Sendable {
         known.withLock { $0.values.count { record in record.claims.contains { $0.volume == volume } } }
     }
 
-    /// The task that may write to a volume of its slot, if there is one besides `container`.
-    func writer(of volume: String, besides container: String) -> VolumeUser? {
-        all.first { record in
+    func setPrepared(_ isPrepared: Bool, _ container: String) {
+        prepared.withLock { if isPrepared { $0.insert(container) } else { $0.remove(container) } }
+    }
+
+    /// The claim that tasks besides `container` have on a volume of their slot.
+    func use(of volume: String, besides container: String) -> SlotVolumes.Use {
+        let waiting = prepared.withLock { $0 }
+        let others = tasks(with: volume, besides: container)
+        if others.isEmpty { return .unused }
+        return others.allSatisfy { waiting.contains($0.id) } ? .prepared : .writer
+    }
+
+    /// Makes the container the writer of all its anonymous volumes in one step, so that only one of two prepared
+    /// containers starts.
+    ///
+    /// - Returns: nil if it has succeeded; otherwise the task that writes to one of them, and that volume's target.
+    func beginWriting(_ container: String) -> (writer: VolumeUser, target: String)? {
+        let own = (self[container]?.claims ?? []).filter(\.isAnonymous)
+        return prepared.withLock { prepared -> (writer: VolumeUser, target: String)? in
+            for claim in own {
+                for other in tasks(with: claim.volume, besides: container) where !prepared.contains(other.id) {
+                    return (writer: other, target: claim.target)
+                }
+            }
+            prepared.remove(container)
+            return nil
+        }
+    }
+
+    /// The other tasks that have the anonymous volume and have not ended.
+    private func tasks(with volume: String, besides container: String) -> [VolumeUser] {
+        all.filter { record in
             record.user.kind == .task && record.user.id != container && !record.hasEnded
                 && record.claims.contains { $0.volume == volume && $0.isAnonymous }
-        }?.user
+        }.map(\.user)
     }
 
     /// Whether the volume has any mount except for that of `container` at `target`.

@@ -151,7 +151,17 @@ struct VolumeFolders: Sendable {
         try File.replace(abandonment(name), with: [], isDurable: false)
     }
 
-    func reclaim(_ name: String) throws(Errno) { try File.remove(abandonment(name)) }
+    func reclaim(_ name: String) throws(Errno) {
+        try File.remove(abandonment(name))
+        try File.remove(outlivedMarker(name))
+    }
+
+    /// The file that marks an anonymous volume whose task has ended while another of its slot ran on.
+    private func outlivedMarker(_ name: String) -> String { "\(path)/\(name)/outlived" }
+    func markOutlived(_ name: String) throws(Errno) {
+        try File.replace(outlivedMarker(name), with: [], isDurable: false)
+    }
+    func isOutlived(_ name: String) -> Bool { File.exists(outlivedMarker(name)) }
 
     func abandonedAt(_ name: String) -> Timestamp? { File.changeTime(of: abandonment(name)) }
 

@@ -1,3 +1,4 @@
+import AgentCore
 import Glibc
 import LinuxSystem
 import Primitives
@@ -6,17 +7,13 @@ import Synchronization
 /// Detects whether programs have written to a volume since an image filled it. Unmodified content is dispensable: the
 /// next image supplies it again.
 final class VolumeWrites: Sendable {
-    enum Content {
-        case empty, ofImage, written
-    }
-
     /// Caches the volumes known to be written, which is permanent.
     private let written = Mutex<Set<String>>([])
 
     /// - Parameters:
     ///   - folder: the volume's data directory.
     ///   - marker: ``VolumeFolders/fillMarker(_:)``; if it is missing, no image has filled the volume.
-    func content(of folder: String, filledAt marker: String) -> Content {
+    func content(of folder: String, filledAt marker: String) -> SlotVolumes.Content {
         if written.withLock({ $0.contains(folder) }) { return .written }
         guard let names = try? File.names(in: folder) else { return .written }
         if names.isEmpty { return .empty }

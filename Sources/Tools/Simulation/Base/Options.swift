@@ -128,6 +128,8 @@ public struct SimulationOptions: Sendable {
     public let hasReplicas: Bool
     /// The percentage of new databases that have several mounts.
     public let mountPercent: Int
+    /// Whether programs begin with only an anonymous volume, to which most write only when they are stopped.
+    var hasSavers: Bool { seed % 144 == 87 }
     /// Workers' data disks that fill up, per minute.
     public let fullDataDisks: Int
     /// Deployments of stacks, and changes by hand or cancellations meanwhile, per minute.

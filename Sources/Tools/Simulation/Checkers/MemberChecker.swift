@@ -26,7 +26,8 @@ struct MemberChecker {
         var stopped: Set<TaskSlot> = []
         for task in departures(changes, of: kind, tables) {
             guard let service = tables.services[task.serviceID], case .replicated(let replicas) = service.spec.mode,
-                replicas > 1, task.spec.hasDataPerSlot, service.spec.labels[SlotHomes.label] != "false",
+                replicas > 1, task.spec.hasDataPerSlot, task.spec.volumeName != nil,
+                service.spec.labels[SlotHomes.label] != "false",
                 let node = task.nodeID.flatMap({ tables.nodes[$0] }), node.spec.availability == .drain,
                 node.status.state == .ready
             else { continue }

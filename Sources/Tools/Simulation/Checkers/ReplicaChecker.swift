@@ -74,6 +74,18 @@ struct ReplicaChecker {
         homes[writer.database]?.content = writer.content
     }
 
+    /// Two tasks of a replica may overlap, each on an anonymous volume of its own. The one that runs on has its data.
+    ///
+    /// - Parameter volume: the name of the survivor's volume; nil if it is on another node, which may be a lost one.
+    mutating func noteEnd(of ended: DataChecker.Writer, outlivedBy survivor: DataChecker.Writer, on volume: String?) {
+        guard let home = homes[ended.database], home.content.origin == ended.content.origin,
+            survivor.content.origin != ended.content.origin
+        else { return }
+        homes[ended.database] = volume.map {
+            Home(node: survivor.node, volume: $0, content: survivor.content, placedAt: home.placedAt, since: home.since)
+        }
+    }
+
     /// - Parameter tables: the state in which the leader gives the task its node.
     mutating func notePlacement(of task: ClusterTask, in tables: ClusterTables, at now: Microseconds) {
         var placement = Placement(time: now)
@@ -91,6 +103,22 @@ struct ReplicaChecker {
         }
     }
 
+    /// A program that first writes when it stops does so after its successor was placed. That task must get the data if
+    /// its node has reported it, and is ready. The exceptions are a slot with other data from a task on a lost node,
+    /// and one of several replicas that changes nodes.
+    ///
+    /// - Parameter tables: the state in which the leader lets the prepared task start.
+    mutating func noteRelease(of task: ClusterTask, in tables: ClusterTables) {
+        for home in task.dataMounts.compactMap({ homes[$0.database] }) {
+            guard let node = tables.nodes[home.node], node.status.state == .ready,
+                node.description?.volumes?.named(home.volume) != nil,
+                task.volumeBindings.allSatisfy({ $0.volume == home.volume }),
+                home.node == task.nodeID || tables.services[task.serviceID]?.spec.mode == .replicated(1)
+            else { continue }
+            placements[task.id]?.kept.insert(home.content.origin)
+        }
+    }
+
     private func mayLeave(_ home: Home, _ task: ClusterTask, _ tables: ClusterTables) -> Bool {
         guard home.since != nil, !home.isLeft, let node = tables.nodes[home.node],
             node.description?.volumes?.named(home.volume) != nil,
@@ -99,7 +127,11 @@ struct ReplicaChecker {
         let attempt = Attempt(service: task.serviceID, version: task.serviceVersion, node: node.id)
         if failures[attempt, default: 0] >= Self.mostFailures { return true }
         if node.status.state == .down, node.status.cause != .shutDown { return true }
+        // Replicas with only anonymous volumes do not wait for them, and a rebalance leaves them behind.
+        let isUnnamed = task.spec.volumeName == nil
+        if isUnnamed, task.preferredNode != nil, task.preferredNode != node.id { return true }
         if node.status.state == .ready, node.spec.availability == .active { return false }
+        if isUnnamed { return true }
         // No run lasts for the ten minutes after which the wait ends.
         return !tables.tasks(of: task.serviceID).contains { other in
             guard other.slot != task.slot, other.desiredState <= .running,

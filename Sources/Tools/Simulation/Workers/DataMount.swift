@@ -20,6 +20,8 @@ extension TaskSpec {
     static let serverLabel = "simulation.server"
     /// Marks a program that writes until it is killed.
     static let stubbornLabel = "simulation.stubborn"
+    /// Marks a program that writes only when it is stopped. With the value `filled`, its image has files at the mount.
+    static let saverLabel = "simulation.saver"
     /// The command of programs whose volumes are not protected.
     static let cacheCommand = ["cache"]
     /// Ends the name of a volume of which each replica has its own.
@@ -31,9 +33,11 @@ extension TaskSpec {
     var database: String? { container.labels[Self.databaseLabel] ?? volumeName }
     var isServer: Bool { container.labels[Self.serverLabel] != nil }
     var isCache: Bool { container.command == Self.cacheCommand }
-    var hasDataPerSlot: Bool { volumeName?.hasSuffix(Self.slotPlaceholder) == true }
+    var hasDataPerSlot: Bool { volumeName?.hasSuffix(Self.slotPlaceholder) ?? isCache }
     /// Whether each replica has volumes of its own, without `x-sticky`.
     var isLooseReplica: Bool { hasDataPerSlot && isCache }
+    var savesAtStop: Bool { container.labels[Self.saverLabel] != nil }
+    var fillsVolumes: Bool { container.labels[Self.saverLabel] == "filled" }
 
     func dataMounts(ofSlot slot: UInt64) -> [DataMount] {
         guard let database else { return [] }

@@ -35,12 +35,17 @@ extension SimulatedAgent {
         }
     }
 
-    func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool {
-        volumes.claims.contains { task, claim in
+    func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool { use(of: name, besides: own) != .unused }
+
+    private func use(of name: String, besides own: TaskID?) -> SlotVolumes.Use {
+        let others = volumes.claims.filter { task, claim in
             guard task != own, claim.volumes.contains(where: { $0.name == name }), let container = containers[task]
             else { return false }
             return container.state == .running || container.state == .created && daemon?[task]?.phase != .ended
         }
+        if others.isEmpty { return .unused }
+        return others.allSatisfy { $1.task.desiredState < .running && containers[$0]?.state == .created }
+            ? .prepared : .writer
     }
 
     func sharesSlotVolume(_ task: TaskID) -> Bool {
@@ -51,17 +56,19 @@ extension SimulatedAgent {
     /// Lets each running container write once to all its volumes, whether or not the daemon is running.
     func writeToVolumes() {
         volumes.claims = volumes.claims.filter { containers[$0.key] != nil }
-        for task in writingTasks {
-            for name in volumes.claims[task]?.names ?? [] where volumes.folders[name] != nil {
-                volumes.folders[name]?.content.writes.append(world.nextWrite())
-                volumes.folders[name]?.volume.data?.isWritten = true
-            }
-            let writers = writers(of: task)
-            world.instants.noteStep(in: writers.map(\.content))
-            for writer in writers {
-                world.dataChecker.noteWrite(of: writer)
-                world.replicas.noteWrite(of: writer)
-            }
+        for task in writingTasks where volumes.claims[task]?.task.spec.savesAtStop != true { write(as: task) }
+    }
+
+    func write(as task: TaskID) {
+        for name in volumes.claims[task]?.names ?? [] where volumes.folders[name] != nil {
+            volumes.folders[name]?.content.writes.append(world.nextWrite())
+            volumes.folders[name]?.volume.data?.isWritten = true
+        }
+        let writers = writers(of: task)
+        world.instants.noteStep(in: writers.map(\.content))
+        for writer in writers {
+            world.dataChecker.noteWrite(of: writer)
+            world.replicas.noteWrite(of: writer)
         }
     }
 
@@ -84,6 +91,9 @@ extension SimulatedAgent {
     func startOnceVolumeIsOwn(_ id: TaskID) {
         attempt { [self] () throws(Obstacle) in
             if let task = daemon?[id]?.task, containers[id] != nil {
+                if let claim = volumes.claims[id], claim.task.desiredState < .running, hasOutdatedVolume(task, claim) {
+                    volumes.claims[id] = nil
+                }
                 if volumes.claims[id] == nil { try claim(for: task) }
                 for (name, mount) in volumes.claims[id]?.volumes ?? [] { try checkStart(of: task, on: name, at: mount) }
             }
@@ -125,7 +135,7 @@ extension SimulatedAgent {
         if volumes.folders[name]?.volume.copy != nil {
             throw isArriving(name) ? .arriving : .refused("the volume \(name) has not arrived", .other)
         }
-        if volumes.folders[name]?.isAnonymous == true, isUsed(name, besides: task.id) {
+        if volumes.folders[name]?.isAnonymous == true, use(of: name, besides: task.id) == .writer {
             throw .busy("another task still writes to \(name)", .other)
         }
         guard [.start, .create].contains(admission(of: task, at: mount)),
@@ -146,7 +156,7 @@ extension SimulatedAgent {
         let (binding, user, database) = (
             binding(of: task, at: mount), "\(task.serviceName).\(task.slot)", mount.database
         )
-        let name = mount.name ?? binding?.volume ?? anonymousVolume(for: task, user, at: mount.target)
+        let name = mount.name ?? binding?.volume ?? anonymousVolume(for: task, at: mount.target)
         let target = mount.name == nil ? mount.target : ""
         if let binding, case .carryOut(let choice) = admission(of: task, at: mount) {
             try carryOut(choice, of: binding, target: target, for: database)
@@ -160,6 +170,7 @@ extension SimulatedAgent {
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
         (folder.volume.usedAt, folder.volume.usedBy, folder.volume.stack) = (wallClock, user, task.spec.stack)
         folder.volume.data?.origin = .task
+        (folder.isOutlived, folder.isFilled) = (false, task.spec.fillsVolumes)
         if mount.name == nil,
             task.spec.container.holdsUnnamedDatabase(at: target) || task.protectedTargets.contains(target)
         {
@@ -174,15 +185,42 @@ extension SimulatedAgent {
         return name
     }
 
-    /// The volume that the slot's former task has left, or a new name.
-    private func anonymousVolume(for task: ClusterTask, _ user: String, at target: String) -> String {
-        let own = volumes.sorted.filter {
-            $0.volume.data?.target == target && $0.volume.service == task.serviceID && $0.volume.usedBy == user
+    private func slotVolumes(of task: ClusterTask, at target: String) -> SlotVolumes {
+        volumes.ofSlot("\(task.serviceName).\(task.slot)", of: task.serviceID, at: target)
+    }
+
+    /// Marks the volumes of an ended container whose slot goes on with others.
+    func noteEnd(of task: TaskID) {
+        for ended in writers(of: task)
+        where ended.volume == nil && volumes.claims[task]?.task.spec.isLooseReplica == true {
+            for other in world.agents.flatMap(\.writers) where other.database == ended.database && other.task != task {
+                let name = volumes.claims[other.task]?.volumes.first { $0.mount.database == other.database }?.name
+                world.replicas.noteEnd(of: ended, outlivedBy: other, on: name)
+            }
         }
-        .sorted { $0.creation > $1.creation }.map(\.volume)
-        let name = (own.first { $0.data?.isWritten == true } ?? own.first)?.name
-        if let name, task.desiredState < .running || !isUsed(name, besides: task.id) { return name }
-        return "anonymous-\(world.nextWrite().number)"
+        for name in volumes.claims[task]?.names ?? [] {
+            guard let folder = volumes.folders[name], folder.isAnonymous,
+                volumes.ofSlot(like: folder.volume).isOutlived(name, use: { use(of: $0, besides: task) })
+            else { continue }
+            volumes.folders[name]?.isOutlived = true
+        }
+    }
+
+    /// The volume that the slot's former task has left, or a new name.
+    private func anonymousVolume(for task: ClusterTask, at target: String) -> String {
+        let name = slotVolumes(of: task, at: target).inherited(startsAfterFormer: task.desiredState < .running) {
+            use(of: $0, besides: task.id)
+        }
+        return name ?? "anonymous-\(world.nextWrite().number)"
+    }
+
+    private func hasOutdatedVolume(_ task: ClusterTask, _ claim: SimulatedVolumes.Claim) -> Bool {
+        claim.volumes.contains { name, mount in
+            guard mount.name == nil, volumes.folders[name]?.isAnonymous == true else { return false }
+            return slotVolumes(of: task, at: mount.target).outdates(name, bound: binding(of: task, at: mount)?.volume) {
+                use(of: $0, besides: task.id)
+            }
+        }
     }
 
     private func checkClaimable(_ name: String, by task: ClusterTask) throws(Obstacle) {

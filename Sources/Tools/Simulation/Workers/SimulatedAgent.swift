@@ -441,6 +441,7 @@ extension SimulatedAgent {
         guard containers[id]?.state == .running else { return }
         if !world.isCalm { world.coverage.note(.containerFailed) }
         containers[id]?.state = .exited(code)
+        noteEnd(of: id)
         if code == 0, let task = records[id]?.task { world.deploymentChecker.noteCompletion(of: task) }
         act { $0.onExited(id, ContainerExit(code: code, finishedAt: wallClock), now: now, wallClock: wallClock) }
     }
@@ -461,6 +462,8 @@ extension SimulatedAgent {
                 agent.onStopFailed(id, now: now); return []
             }
         }
+        if containers[id]?.state == .running, volumes.claims[id]?.task.spec.savesAtStop == true { write(as: id) }
+        if containers[id]?.state == .running { noteEnd(of: id) }
         if containers[id] != nil { containers[id]?.state = .exited(143) }
         act { $0.onExited(id, ContainerExit(code: 143, finishedAt: wallClock), now: now, wallClock: wallClock) }
     }

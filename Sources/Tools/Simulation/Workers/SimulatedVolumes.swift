@@ -1,3 +1,4 @@
+import AgentCore
 import ClusterModel
 import Primitives
 
@@ -9,6 +10,10 @@ struct SimulatedVolumes {
         /// Stands for the creation time, which copies keep, and which a restore or a choice renews.
         var creation: Int
         var isLocked = false
+        /// See ``SlotVolumes/isOutlived(_:use:)``.
+        var isOutlived = false
+        /// Whether its image has filled it.
+        var isFilled = false
         /// The content at the last refresh of a daemon's run.
         var seal: (run: UInt64, content: WriteHistory)?
         var refreshes: UInt64 = 0
@@ -23,12 +28,6 @@ struct SimulatedVolumes {
         var isOriginal: Bool { volume.copy == nil && volume.data?.asideOf.isEmpty != false }
         /// Whether the data shows one moment.
         var isComplete: Bool { volume.copy.map { $0.stage >= .consistent } ?? true }
-
-        /// Whether both are anonymous volumes of one slot and target.
-        func hasPlace(of other: Folder) -> Bool {
-            isAnonymous && volume.data?.target == other.volume.data?.target && volume.service == other.volume.service
-                && volume.usedBy == other.volume.usedBy
-        }
     }
 
     /// The volumes that a task has claimed, in the order of its mounts.
@@ -56,12 +55,27 @@ struct SimulatedVolumes {
         return all.map { folder in
             var volume = folder.volume
             volume.copy?.refreshes = folder.refreshes
-            let isFormer =
-                folder.isAnonymous && volume.copy == nil
-                && all.contains { $0.hasPlace(of: folder) && $0.creation > folder.creation }
+            let isFormer = folder.isAnonymous && volume.copy == nil && ofSlot(like: volume).current != volume.name
             if isFormer { volume.usedBy = "" }
             return volume
         }.bounded
+    }
+
+    func ofSlot(_ user: String, of service: ServiceID?, at target: String?) -> SlotVolumes {
+        let own = sorted.filter {
+            $0.volume.data?.target == target && $0.volume.service == service && $0.volume.usedBy == user
+        }
+        return SlotVolumes(
+            newestFirst: own.sorted { $0.creation > $1.creation }.map { folder in
+                let unwritten: SlotVolumes.Content = folder.isFilled ? .ofImage : .empty
+                return .init(
+                    name: folder.volume.name, content: folder.volume.data?.isWritten == true ? .written : unwritten,
+                    isOutlived: folder.isOutlived)
+            })
+    }
+
+    func ofSlot(like volume: NodeVolume) -> SlotVolumes {
+        ofSlot(volume.usedBy, of: volume.service, at: volume.data?.target)
     }
 
     mutating func keepAside(_ name: String) {

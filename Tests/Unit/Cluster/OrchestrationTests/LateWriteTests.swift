@@ -7,88 +7,117 @@ import Testing
 
 /// Anonymous volumes that the managers learn of after they have placed the slot's next task.
 @Suite struct LateWriteTests {
-    enum Obstacle: CaseIterable {
-        case nothing, unwritten, drainedNode, notSticky, rebalance, failedThere, noRoom
-    }
-
-    private var world: World
-    private let home: NodeID
-    private let other: NodeID
+    private var cluster: TransferWorld
 
     init() throws {
-        world = try World(nodes: 2)
-        (home, other) = (world.nodeIDs[0], world.nodeIDs[1])
-        for node in world.nodeIDs { try report([], on: node) }
-    }
-
-    private mutating func report(_ volumes: [NodeVolume], on id: NodeID) throws {
-        let node = try #require(world.tables.nodes[id])
-        var description = try #require(node.description)
-        (description.engineVersion, description.volumes) = (EngineVersion.current.description, volumes)
-        try world.apply([.observeNode(id, node.status, description)])
+        cluster = try TransferWorld(nodes: 2)
+        cluster.hasIdentities = true
     }
 
     private func volume(of service: Service, slot: UInt64 = 1) -> NodeVolume {
         let identity = VolumeIdentity(lineage: LineageID(value: UInt128(slot)))
-        let data = VolumeData(identity: identity, isWritten: true, target: "/data")
-        var volume = NodeVolume(name: "0a1b\(slot)", usedAt: .zero, usedBy: "web.\(slot)", data: data)
-        volume.service = service.id
-        return volume
+        let data = VolumeData(identity: identity, isWritten: true, target: "/v")
+        return NodeVolume(name: "late-\(slot)", usedAt: .zero, usedBy: "web.\(slot)", service: service.id, data: data)
     }
 
-    private mutating func addEndedTask(of service: Service, slot: UInt64 = 1, on node: NodeID) throws {
-        try world.task(of: service, slot: slot, on: node, .shutdown) {
-            ($0.desiredState, $0.status.container) = (.shutdown, ContainerStatus(containerID: "old"))
-        }
+    /// Starts a service with an unwritten anonymous volume on node 0. Other tasks make node 1 the emptier one.
+    private mutating func deploy(besides: [Mount] = [], _ change: (inout ServiceSpec) -> Void = { _ in }) throws
+        -> Service
+    {
+        try cluster.set(1, .pause)
+        try cluster.deploy("filler", [TransferWorld.mount("")]) { $0.mode = .replicated(3) }
+        let web = try cluster.deploy("web", besides + [TransferWorld.mount("")], change)
+        try cluster.set(1, .active)
+        return web
     }
 
-    @Test(arguments: Obstacle.allCases, [1, 2] as [UInt64])
-    mutating func aPreparedTaskMakesWayForOneAtTheVolume(_ obstacle: Obstacle, replicas: UInt64) throws {
-        let web = try world.service(mode: .replicated(replicas)) {
-            if obstacle == .notSticky { $0.labels[SlotHomes.label] = "false" }
-            $0.task.reservations.nanoCPUs = 1_000_000_000
+    /// Lets the slot's task write to its volume when it is stopped, which is after its successor was prepared on node 1.
+    private mutating func writeAtStop(_ web: Service, slot: UInt64 = 1) throws {
+        let old = try #require(cluster.world.active(web).first { $0.slot == slot })
+        try cluster.play(for: 30) { $0.tables.tasks[old.id]?.isActive == false }
+        try #require(cluster.world.active(web).filter { $0.slot == slot }.map(\.nodeID) == [cluster.ids[1]])
+        let written = volume(of: web, slot: slot)
+        try cluster.report(0) { $0[written.name] = written }
+    }
+
+    @Test(arguments: ["drain", "update", "constraint"])
+    mutating func theVolumeFollowsTheNextTask(change: String) throws {
+        let web = try deploy()
+        switch change {
+        case "drain": try cluster.set(0, .drain)
+        case "update": try cluster.update(web) { $0.task.forceUpdate += 1 }
+        default:
+            let constraint = try Constraint(parsing: "node.id==\(cluster.ids[1])")
+            try cluster.update(web) { $0.task.placement.constraints = [constraint] }
         }
-        if obstacle == .noRoom {
-            let large = try world.service("large") { $0.task.reservations.nanoCPUs = 8_000_000_000 }
-            try world.task(of: large, on: home, .running)
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [1] && cluster.phases.isEmpty)
+        #expect(cluster.world.active(web).flatMap(\.volumeBindings).map(\.volume) == ["late-1"])
+        #expect(try cluster.world.stored(web).dataLosses == [])
+    }
+
+    @Test mutating func itFollowsTheMoveOfANamedVolumeToo() throws {
+        let web = try deploy(besides: [TransferWorld.mount("data")])
+        try cluster.set(0, .drain)
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [1] && cluster.originals("data") == [1])
+    }
+
+    @Test mutating func anUnwrittenVolumeCausesNoMoveAndNoWait() throws {
+        let web = try deploy()
+        try cluster.set(0, .drain)
+        try cluster.play { !$0.phases.isEmpty }
+        #expect(cluster.places(web) == [1] && cluster.phases.isEmpty)
+    }
+
+    @Test mutating func theTaskWaitsForTheMoveAndReturnsToTheDataIfThatFails() throws {
+        let web = try deploy()
+        cluster.copyLimit = .caughtUp
+        try cluster.update(web) { $0.task.forceUpdate += 1 }
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [nil] && cluster.phases == [.switching])
+        try cluster.play(for: 660, step: 60)
+        #expect(cluster.places(web) == [0] && cluster.originals("late-1") == [0])
+    }
+
+    /// One of several replicas leaves its anonymous volume on a drained node, whenever it has written to it.
+    @Test(arguments: [true, false]) mutating func aReplicasVolumeFollowsOnlyInAnUpdate(isUpdate: Bool) throws {
+        let web = try deploy {
+            $0.mode = .replicated(2)
+            $0.update.parallelism = 2
         }
-        try addEndedTask(of: web, on: home)
-        if obstacle == .failedThere {
-            try world.task(of: web, on: home, .rejected) { $0.desiredState = .shutdown }
-        }
-        let target = other
-        let prepared = try world.task(of: web, on: other, .ready) {
-            ($0.desiredState, $0.status.container) = (.preparing, ContainerStatus(containerID: "new"))
-            if obstacle == .rebalance { $0.preferredNode = target }
-        }
-        if obstacle != .unwritten { try report([volume(of: web)], on: home) }
-        if obstacle == .drainedNode {
-            try world.update(try #require(world.tables.nodes[home])) { $0.spec.availability = .drain }
-        }
-        // Without `BindingsLoop`, which may come too late.
-        try world.settle(.restarts)
-        guard obstacle == .nothing else {
-            #expect(try world.stored(prepared).desiredState == .running)
-            return
-        }
-        #expect(try !world.stored(prepared).isActive)
-        try world.observe(prepared, .shutdown)
-        try world.settle(.scheduling, .restarts)
-        #expect(world.active(web).map(\.nodeID) == [home])
-        #expect(world.active(web).map(\.desiredState) == [.running])
+        if isUpdate { try cluster.update(web) { $0.task.forceUpdate += 1 } } else { try cluster.set(0, .drain) }
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web).first == 1 && cluster.originals("late-1") == [isUpdate ? 1 : 0])
+    }
+
+    @Test mutating func aServiceThatIsNotStickyLeavesItsVolume() throws {
+        let web = try deploy { $0.labels[SlotHomes.label] = "false" }
+        try cluster.set(0, .drain)
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [0])
     }
 
     @Test mutating func replicasThatAreScaledDownHaveLostNothing() throws {
-        let web = try world.service(mode: .replicated(2))
-        for (slot, node) in [(1 as UInt64, home), (2, other)] {
-            try addEndedTask(of: web, slot: slot, on: node)
-            try world.task(of: web, slot: slot, on: node, .running) {
+        let web = try cluster.world.service(mode: .replicated(2))
+        for (index, node) in cluster.ids.enumerated() {
+            let slot = UInt64(index + 1)
+            try cluster.world.task(of: web, slot: slot, on: node, .shutdown) {
+                ($0.desiredState, $0.status.container) = (.shutdown, ContainerStatus(containerID: "old"))
+            }
+            try cluster.world.task(of: web, slot: slot, on: node, .running) {
                 $0.status.container = ContainerStatus(containerID: "new")
             }
-            try report([volume(of: web, slot: slot)], on: node)
+            let written = volume(of: web, slot: slot)
+            try cluster.report(index) { $0[written.name] = written }
         }
-        try world.update(web) { $0.mode = .replicated(1) }
-        try world.settle(.bindings, .replicas)
-        #expect(try world.stored(web).dataLosses == [])
+        try cluster.world.update(web) { $0.mode = .replicated(1) }
+        try cluster.world.settle(.bindings, .replicas)
+        #expect(try cluster.world.stored(web).dataLosses == [])
     }
 }

@@ -164,6 +164,17 @@ import Testing
         #expect(accepted.contains(.prepare(third, [], [])))
     }
 
+    @Test mutating func anUpdatesPreparedTaskKeepsNoRestartFromInheriting() {
+        var old = task()
+        let updated = task { ($0.serviceID, $0.desiredState) = (old.serviceID, .preparing) }
+        var restart = task { ($0.serviceID, $0.handsOnVolumes) = (old.serviceID, true) }
+        run(old)
+        old.desiredState = .shutdown
+        let accepted = assign([.task(old), .task(updated), .task(restart)])
+        restart.desiredState = .ready
+        #expect(accepted.contains(.prepare(restart, [], [])))
+    }
+
     @Test mutating func readersAndAllowedWritersStart() {
         let old = writer()
         var (reader, second) = (writer(readOnly: true), writer())

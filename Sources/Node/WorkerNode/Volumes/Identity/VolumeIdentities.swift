@@ -1,3 +1,4 @@
+import AgentCore
 import ClusterModel
 import Glibc
 import LinuxSystem

@@ -96,6 +96,48 @@ import Testing
         #expect(try await next.value == "of-b")
     }
 
+    /// After a reboot, the old version restarts while the update's task is prepared again.
+    @Test(arguments: [true, false]) func aPreparedTaskIsNoWriter(isRestartPrepared: Bool) async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        await volumes.unmount(for: id("a"))
+        #expect(try await volumes.claim([wish("of-x")], for: .task("shop_db.1.x"))[0].name == "of-a")
+        #expect(try await start("b", volumes, beside: !isRestartPrepared) == "of-a")
+        #expect(volumes.claims.beginWriting(id("x"))?.writer.id == id("b"))
+        await volumes.unmount(for: id("b"))
+        try await volumes.awaitHandover(to: id("x"))
+    }
+
+    @Test func aFirstWriteAtTheStopOutdatesThePreparedContainer() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        try fixture.write("image", to: fixture.data("of-a") + "/file")
+        try VolumeWrites.mark(fixture.data("of-a") + ".filled")
+        #expect(try await volumes.claim([wish("of-x")], for: .task("shop_db.1.x"))[0].name == "of-x")
+        await volumes.unmount(for: id("a"))
+        #expect(!volumes.hasOutdatedVolume(id("x"), bindings: []))
+        try await eventually("a file is newer than what the image has put there") {
+            try fixture.write("row", to: fixture.data("of-a") + "/file")
+            return volumes.isWritten("of-a")
+        }
+        #expect(volumes.hasOutdatedVolume(id("x"), bindings: []))
+    }
+
+    @Test(arguments: ["a", "b"]) func theSlotGoesOnWithTheVolumeOfTheTaskThatRanLonger(last: String) async throws {
+        let fixture = try Fixture()
+        var volumes = try fixture.start()
+        for task in ["a", "b"] {
+            try await start(task, volumes, beside: true)
+            try fixture.write("row", to: fixture.data("of-\(task)") + "/file")
+        }
+        for task in [last == "a" ? "b" : "a", last] { await volumes.unmount(for: id(task)) }
+        volumes = try fixture.start()
+        #expect(try await start("c", volumes) == "of-\(last)")
+    }
+
     /// A task that was rejected or cancelled before its start has filled its own volume, while the old volume has no
     /// written data yet.
     @Test func aTaskThatNeverRanDoesNotDisplaceTheSlotsVolume() async throws {

@@ -1,0 +1,91 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// The step that a prepared task needs because its predecessor has left an anonymous volume on another node.
+///
+/// Many images declare a volume that their program never writes. Such a volume ties no task to its node, so an update
+/// or a drain prepares the next task anywhere. But a program may first write when it stops, as Redis does. Its volume
+/// then follows the next task, whose node has the image and the room. An unwritten volume causes no move and no wait.
+enum LateWrite {
+    /// Store the cluster with this new move. No task uses the volume, so the move begins with its last round.
+    case move(Cluster)
+    /// The move is under way. It has the limits of every switch.
+    case wait
+    /// The move has ended, or cannot be made. Replace the task by one on this node, which has the data.
+    case placeAgain(NodeID)
+
+    /// Nil if the task can start.
+    ///
+    /// - Parameter slot: the tasks of the slot, oldest first. None of them runs.
+    init?(
+        missedBy task: ClusterTask, in slot: [ClusterTask], _ tables: ClusterTables, now: Timestamp,
+        random: inout SeededRandom
+    ) {
+        guard task.slot > 0, !task.isUnassigned, let node = task.nodeID, !isMutant("LATE_WRITE_LEFT"),
+            let tie = tables.services[task.serviceID]?.spec.localVolumeTie
+        else { return nil }
+        let key = VolumeTransfer.Slot(of: task)
+        let move = tables.transfers.last { move in
+            guard move.target == node, move.slots.contains(key), let source = tables.nodes[move.source] else {
+                return false
+            }
+            return tables.unboundVolumes(of: task, on: source).contains(where: move.volumes.contains)
+        }
+        if move?.phase == .switching {
+            self = .wait
+            return
+        }
+        // No task is placed again twice: its successor has a binding, or does not await a predecessor.
+        guard tie == .firm || tie == .preferred && task.awaitsPredecessor else { return nil }
+        if let move, move.phase == .switched, move.volumes.allSatisfy({ tables.ownVolume($0, on: node) != nil }) {
+            self = .placeAgain(node)
+            return
+        }
+        let former = slot.last { $0.status.container != nil && $0.desiredState != .remove && $0.id != task.id }
+        guard let home = former?.nodeID.flatMap({ tables.nodes[$0] }), home.id != node, home.isHeard else { return nil }
+        let volumes = tables.unboundVolumes(of: task, on: home).filter { tables.ownVolume($0, on: home.id) != nil }
+        // One of several replicas also leaves a volume that the scheduler knows of, if its node cannot take the task.
+        guard let volume = volumes.first,
+            tie == .firm || task.preferredNode == nil && tables.hasRoom(for: task, now: now, on: { $0.id == home.id })
+        else { return nil }
+        guard move?.phase != .cancelled,
+            var (cluster, next) = try? VolumeMoves.start(
+                volume, from: home.id, to: node, bytesPerSecond: 0, isForced: false, id: TransferID(using: &random),
+                in: tables, now: now)
+        else {
+            // A task whose other volumes are on its node stays with those.
+            guard tie == .preferred || tables.home(of: task) == home.id else { return nil }
+            self = .placeAgain(home.id)
+            return
+        }
+        next = next.entering(.switching, at: now)
+        (next.volumes, next.slots) = (Set(next.volumes + volumes).sorted(), Set(next.slots + [key]).sorted())
+        cluster.transfers = cluster.transfers.map { $0.id == next.id ? next : $0 }
+        self = .move(cluster)
+    }
+}
+
+extension ClusterTables {
+    /// The volumes on a move's source that the task needs. One that another move has handed over is not among them, and
+    /// neither is one that a ``LateWrite`` brings afterwards.
+    func volumesToMove(for task: ClusterTask, from source: Node) -> [String] {
+        let isAhead = !task.isUnassigned && task.nodeID != source.id
+        let bound = services[task.serviceID]?.volumeBindings.map(\.volume) ?? []
+        let late = isAhead ? unboundVolumes(of: task, on: source).filter { !bound.contains($0) } : []
+        return volumeNames(of: task, on: source).filter { name in
+            !late.contains(name) && source.volumes.named(name).map { isOwn($0, of: source.id) } == true
+        }
+    }
+
+    /// The slot's written anonymous volumes on the node, at paths where the task has neither a binding nor another mount.
+    fileprivate func unboundVolumes(of task: ClusterTask, on node: Node) -> [String] {
+        let user = "\(task.serviceName).\(task.slot)"
+        return node.volumes.filter { volume in
+            guard volume.service == task.serviceID, volume.usedBy == user, let data = volume.data, data.isWritten,
+                !data.target.isEmpty, !task.volumeBindings.contains(where: { $0.target == data.target })
+            else { return false }
+            return task.spec.container.mounts.first { $0.bindingTarget == data.target }?.isAnonymous ?? true
+        }.map(\.name)
+    }
+}
