@@ -95,12 +95,17 @@ class Forwarding(GuardCase):
             self.assertEqual(found, value, options)
 
     def routed(self, subnet: str, routers: dict[str, str | None], clients: dict[str, tuple], **keys: object) -> None:
-        """Deploys routers with their rules, and clients with a router and a rule each. A router also has `outer`."""
+        """Deploys routers with their rules, and clients with a router and a rule each. A router also has `outer`.
+
+        The router `gateway` states that it forwards.
+        """
         places = {key: f"{subnet}.{200 + index}" for index, key in enumerate(routers)}
         services = {}
         for key, rule in routers.items():
             networks = {"inner": {"ipv4_address": places[key]}, "outer": {}}
             services[key] = self.service(rule, cap_add=["NET_ADMIN"], networks=networks)
+            if key == "gateway":
+                services[key]["sysctls"] = {"net.ipv4.ip_forward": 1}
         for key, (router, rule) in clients.items():
             route = f"busybox ip route replace default via {places[router]}"
             services[key] = self.service(rule, route, cap_add=["NET_ADMIN"], networks=["inner"])
@@ -128,6 +133,14 @@ class Forwarding(GuardCase):
         self.routed("10.88.2", {"router": None}, {"inside": ("router", None)}, internal=True)
         self.becomes(lambda: self.ask("router", DATABASE, f"10.88.2.200>{DATABASE}"), "open open")
         self.assertEqual(self.ask("inside", "router:90", DATABASE), "open silent")
+
+    def test_a_stated_gateway_passes_traffic_on_under_its_own_rule(self) -> None:
+        self.routed("10.88.3", {"gateway": "public"}, {"closed": ("gateway", "none")})
+        self.becomes(lambda: self.ask("closed", "198.51.100.7:90", DATABASE), "open refused")
+
+    def test_a_stated_gateway_opens_an_internal_network(self) -> None:
+        self.routed("10.88.4", {"gateway": None}, {"inside": ("gateway", None)}, internal=True)
+        self.becomes(lambda: self.ask("inside", DATABASE), "open")
 
 
 class LateNameServers(LabCase):

@@ -58,4 +58,10 @@ extension ContainerSpec {
     public var interfaceParameters: [InterfaceParameter] {
         sysctls.sorted { $0.key < $1.key }.compactMap { InterfaceParameter(name: $0.key, value: $0.value) }
     }
+
+    /// Whether its sysctls turn on forwarding. Its user then means it to route for its neighbours, under its own egress
+    /// rule. A container that forwards only because it has NET_ADMIN opens no way for them.
+    public var isGateway: Bool {
+        sysctls["net.ipv4.ip_forward"] == "1" || sysctls["net.ipv4.conf.all.forwarding"] == "1"
+    }
 }

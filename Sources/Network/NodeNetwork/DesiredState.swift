@@ -85,6 +85,8 @@ struct DesiredEndpoint: Hashable, Sendable {
     var ipv6Gateway: IPv6Address?
     /// Interface sysctls, applied after the network's own settings.
     var parameters: [InterfaceParameter] = []
+    /// ``ContainerSpec/isGateway``.
+    var isGateway = false
 
     var link: String { segment.link(to: address) }
     var subnet: IPv4Network? { IPv4Network(address: address, prefixLength: prefixLength) }
@@ -216,6 +218,7 @@ extension DesiredState {
         let parameters = container.interfaceParameters
         for index in first..<endpoints.count {
             let name = endpoints[index].name
+            endpoints[index].isGateway = container.isGateway
             endpoints[index].parameters.insert(contentsOf: parameters.filter { $0.interface == name }, at: 0)
         }
     }

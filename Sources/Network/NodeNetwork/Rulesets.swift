@@ -355,13 +355,16 @@ enum Rulesets {
             ] + (family == .ipv4 ? [("oversized", chains.oversized)] : []), rules)
     }
 
-    /// Matches the packets that a container with a way out has forwarded for its neighbours in an internal network.
+    /// Matches the packets that a container with a way out has forwarded for its neighbours in an internal network,
+    /// unless that network has a gateway here.
     private static func detours(_ networks: [DesiredNetwork], _ endpoints: [DesiredEndpoint]) -> [String] {
         let (closed, open) = (networks.filter(\.isInternal), networks.filter { !$0.isInternal })
         if closed.isEmpty { return [] }
         let (inner, outer) = (Set(closed.map(\.segment)), Set(open.map(\.segment)))
         let routers = Set(endpoints.filter { outer.contains($0.segment) }.map(\.task))
-        let own = endpoints.filter { inner.contains($0.segment) && routers.contains($0.task) }
+        let exits = endpoints.filter { inner.contains($0.segment) && routers.contains($0.task) }
+        let opened = Set(exits.filter(\.isGateway).map(\.segment))
+        let own = exits.filter { !opened.contains($0.segment) }
         return own.compactMap { $0.subnet.flatMap { AddressBlock("\($0)") } }.matches("saddr")
             .map { "\($0) ip saddr != \(set(own.map(\.address.description)))" }
     }

@@ -37,6 +37,8 @@ struct EgressFilter: Hashable, Sendable {
     var doorPorts = Set(FrontDoor.ports)
     /// The host's IPv6 LANs, whose addresses look public.
     var lans: [AddressBlock] = []
+    /// This node's containers that may route for their neighbours; see ``ContainerSpec/isGateway``.
+    var gateways: [IPv4Address: MACAddress] = [:]
 
     init() {}
 
@@ -51,6 +53,7 @@ struct EgressFilter: Hashable, Sendable {
                 ingress: ingress.first { endpoint.segment == .overlay($0.vni) }?.subnet,
                 isOptional: task.spec.hasOptionalEgress, subnet: endpoint.subnet)
         }
+        for endpoint in endpoints where endpoint.isGateway { gateways[endpoint.address] = endpoint.mac }
         guard closesNodes else { return }
         nodes = (view?.peers ?? []).flatMap { [$0.endpoint] + $0.fallbackEndpoints }
             .compactMap { EgressDestination($0)?.block }
@@ -119,6 +122,8 @@ struct EgressFilter: Hashable, Sendable {
             for subnet in Set(own.values.compactMap(\.subnet)).sorted(by: { "\($0)" < "\($1)" }) {
                 let chain = "subnet\(chains.count)"
                 chains.append((chain, ""))
+                let macs = Set(gateways.filter { subnet.contains($0.key) }.map(\.value.description))
+                if !macs.isEmpty { rules.append("\(chain) ether daddr \(Rulesets.set(Array(macs))) accept") }
                 rules += ["\(chain) ip daddr \(subnet) accept", "\(chain) goto rule\(index)"]
                 jumps += own.filter { $0.value.subnet == subnet }.map { "\"\($0.key)\" : goto \(chain)" }
             }

@@ -55,9 +55,12 @@ import Testing
             filter.sources[link] = EgressFilter.Source(
                 name: link, rule: EgressRule(.nothing), subnet: IPv4Network(subnet))
         }
+        filter.gateways[IPv4Address(10, 2, 0, 9)] = MACAddress(container: IPv4Address(10, 2, 0, 9))
         let rules = filter.ruleset(metadata: []).split(separator: "\n").filter { $0.hasPrefix("add rule bridge") }
+        #expect(!rules.contains { $0.contains("subnet0 ether") })
         let ends = [
-            "rule0 drop", "subnet0 ip daddr 10.1.0.0/24 accept", "subnet1 ip daddr 10.2.0.0/24 accept",
+            "subnet1 ether daddr { 02:42:0a:02:00:09 } accept", "rule0 drop", "subnet0 ip daddr 10.1.0.0/24 accept",
+            "subnet1 ip daddr 10.2.0.0/24 accept",
             "subnet1 goto rule0", #"{ "a" : goto subnet0, "b" : goto subnet0, "c" : goto subnet1 }"#,
         ]
         for end in ends { #expect(rules.contains { $0.hasSuffix(end) }, "\(end)") }
