@@ -267,6 +267,10 @@ public struct NameResolver: Sendable {
         _ key: UInt64, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
         guard var waiting = pending[key] else { return [] }
+        // A name of Compose does not wait for upstreams that have all been unresponsive.
+        if waiting.upstreams.allSatisfy({ silent[$0] != nil }), composeAddresses(for: waiting.query) != nil {
+            return finish(key, with: nil, now: now, using: &random)
+        }
         guard !waiting.others.isEmpty else {
             // If no upstream has responded at all, keep waiting for a slow one.
             if waiting.code == nil, !waiting.exchanges.isEmpty, now < waiting.end {

@@ -27,7 +27,7 @@ struct PendingQuestion: Sendable {
     private var domains: ArraySlice<String>
     /// Set when the first search domain is tried; nil while the original name is being queried.
     private var first: Outcome?
-    private let upstreams: [String]
+    let upstreams: [String]
     /// The part of the client's query after the name.
     private let rest: ArraySlice<UInt8>
     /// The exchanges that may still get a response.

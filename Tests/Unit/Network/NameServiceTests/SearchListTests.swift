@@ -141,6 +141,17 @@ import Testing
         }
     }
 
+    @Test func `A name of Compose waits only once for a silent upstream`() {
+        var random = SeededRandom(seed: 1)
+        var resolver = NameResolver(tables: [Self.shop()], upstreams: ["192.0.2.1"], search: ["lan"])
+        let (query, later) = (Self.query("my-shop-worker-1", type: 1), Self.start + .seconds(2))
+        _ = resolver.onQuery(query, from: Self.client, now: Self.start, using: &random)
+        let first = resolver.onTick(now: later, using: &random)
+        let second = resolver.onQuery(query, from: Self.client, now: later, using: &random)
+        let hosts = (first + second).map { if case .answer(let bytes, _) = $0 { bytes.last } else { UInt8?.none } }
+        #expect(hosts == [nil, 6, 6] && resolver.nextDeadline == nil)
+    }
+
     @Test(arguments: ["my-shop-worker-1", "my-shop-worker-1.lan"])
     func `A machine of the LAN keeps a name that Compose would give a container`(known: String) throws {
         let record: [UInt8] = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 192, 0, 2, 9]
