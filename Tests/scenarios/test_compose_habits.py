@@ -72,6 +72,8 @@ class ComposeHabits(LabCase):
         self.assertRegex(said, "environment.DB .*host-gateway")
         self.assertIn("environment.PROXIES lists a range", said)
         self.assertNotRegex(said, "hunter2|environment.ALL")
+        bound = self.deploy(stack(ports=[f"172.17.0.1:{self.port}:80"]), "--dry-run", must_succeed=False)
+        self.assertIn("ports has the address 172.17.0.1", bound.stderr)
 
     def test_changed_files_are_named_until_the_task_restarts(self) -> None:
         paths = {name: self.write(name, "old") for name in ("edited", "replaced", "untouched", "state.json")}

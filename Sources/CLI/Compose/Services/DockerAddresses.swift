@@ -35,9 +35,13 @@ extension StackReader {
                 let words = Self.addressWords(in: text)
                 if !isDeclared, words.contains(Self.dockerGateway) {
                     let remedy =
-                        key == "dns"
-                        ? "write the node's own address, because `dns` does not take host-gateway"
-                        : "to reach the node, write `extra_hosts: [\"host.docker.internal:host-gateway\"]`, and use that name"
+                        switch key {
+                        case "dns": "write the node's own address, because `dns` does not take host-gateway"
+                        case "ports":
+                            "let containers reach the service in a shared network, or write the node's own address"
+                        default:
+                            "to reach the node, write `extra_hosts: [\"host.docker.internal:host-gateway\"]`, and use that name"
+                        }
                     diagnostics.warn(
                         "\(path) has the address \(Self.dockerGateway), which is the machine's only under Docker: \(remedy)",
                         at: place, cause: .hint)
@@ -62,6 +66,7 @@ extension StackReader {
         let lists = [
             ("entrypoint", container.command), ("command", container.arguments), ("extra_hosts", container.hosts),
             ("healthcheck", container.healthcheck?.test ?? []), ("dns", container.dns.nameservers),
+            ("ports", service.spec.ports.compactMap(\.hostAddress)),
         ]
         found += lists.map { ($0, nil, $1.joined(separator: " ")) }
         found += container.labels.sorted { $0.key < $1.key }.map { ("labels", $0.key, $0.value) }
