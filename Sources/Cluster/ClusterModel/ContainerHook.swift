@@ -39,3 +39,24 @@ extension ContainerHook: StructMessage {
         coder.uses(.startStep, if: !image.isEmpty)
     }
 }
+
+extension ServiceSpec {
+    /// Why `pre_start` does not fit the service; nil if it does. A node runs the steps before its task, so they run once,
+    /// and on data that no task uses, only if the service has one task at a time.
+    public var startStepObstacle: String? {
+        switch mode {
+        case .replicated(...1) where !isAutoscaled, .replicatedJob(...1, _): break
+        default: return "it needs a service with one replica"
+        }
+        guard !task.writtenStores.isEmpty, [update.order, rollback.order].contains(.startFirst) else { return nil }
+        return "with the order start-first, the former task would still use the data"
+    }
+
+    /// The warning for steps that a later change, such as scaling, has left with a ``startStepObstacle``.
+    public var startStepWarning: String? {
+        guard !task.container.startSteps.isEmpty, let obstacle = startStepObstacle else { return nil }
+        let effect = task.writtenStores.isEmpty ? "now runs once on each node" : "is skipped while a task uses the data"
+        return
+            "pre_start of service \(name) \(effect): \(obstacle). To run a command once for each version, write x-pre-deploy"
+    }
+}

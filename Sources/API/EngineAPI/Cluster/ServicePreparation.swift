@@ -87,6 +87,7 @@ extension EngineAPI {
             if current.spec.hasStableNames { spec.hasStableNames = true }
         }
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
+        if let warning = spec.startStepWarning { warnings.append(warning) }
         try Jobs.checkTimeZone(spec, current.spec)
         // swarmctl names the losses of a whole stack itself, where a host may only move to another service.
         if !exchange.isFromSwarmctl { warnings += ServiceChanges.lostHosts(from: current.spec, to: spec) }

@@ -289,8 +289,7 @@ extension ServiceReader {
 
     // MARK: Hooks
 
-    /// Reads `pre_start`. A node runs the steps before its task, so they run once, and on data that no task uses, only if
-    /// the service has one task at a time.
+    /// Reads `pre_start`.
     mutating func readStartSteps() throws(ComposeError) {
         guard let field = service.written("pre_start"), !field.isNullOrEmpty else { return }
         func ignore(because reason: String) {
@@ -301,13 +300,7 @@ extension ServiceReader {
         let steps: [ContainerHook]
         do { steps = try hooks(field, areSteps: true) } catch { return ignore(because: error.message) }
         if steps.isEmpty { return }
-        switch spec.mode {
-        case .replicated(...1) where !spec.isAutoscaled, .replicatedJob(...1, _): break
-        default: return ignore(because: "it runs only for a service with one replica")
-        }
-        if !spec.task.writtenStores.isEmpty, [spec.update.order, spec.rollback.order].contains(.startFirst) {
-            return ignore(because: "with the order start-first, the former task would still use the data")
-        }
+        if let obstacle = spec.startStepObstacle { return ignore(because: obstacle) }
         spec.task.container.startSteps = steps
     }
 

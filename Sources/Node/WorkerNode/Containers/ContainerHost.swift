@@ -369,10 +369,14 @@ extension Container {
 
 extension ExecResult {
     /// Describes the program's failure for users; nil if it exited with 0.
-    func fault(of name: String, within limit: Duration) -> String? {
+    ///
+    /// - Parameter errors: the part of the output that went to standard error, if that is known.
+    func fault(of name: String, within limit: Duration, errors: [UInt8] = []) -> String? {
         if timedOut { return "\(name): has not ended after \(limit)" }
         if exitCode == 0 { return nil }
-        let last = String(decoding: output, as: UTF8.self).split(separator: "\n").last.map { ": \($0)" } ?? ""
+        let lines = String(decoding: errors.isEmpty ? output : errors, as: UTF8.self).split(whereSeparator: \.isNewline)
+        // Indented lines are the frames of a stack, or continue a message.
+        let last = (lines.last { $0.first?.isWhitespace == false } ?? lines.last).map { ": \($0)" } ?? ""
         return "\(name): exit code \(exitCode)\(last)"
     }
 }

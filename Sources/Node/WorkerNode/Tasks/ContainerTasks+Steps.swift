@@ -91,20 +91,20 @@ extension ContainerTasks {
         var configuration = step.configuration
         let ownerID = step.task.ownerTask ?? step.task.id
         let name = configuration.arguments.joined(separator: " ")
-        let result: ExecResult
+        let (result, errors): (ExecResult, [UInt8])
         do {
             if configuration.namespaces.network != .host { configuration.namespaces.network = .ofProcess(main.pid) }
             let owner = records[ownerID]?.task ?? step.task
             try takeNames(of: container(of: ownerID) ?? main, owner, into: &configuration, for: step.task)
             let container = try await host.make(configuration, for: step.task).container
-            result = try await complete(container, of: step.task, before: main, isEnding: isEnding)
+            (result, errors) = try await complete(container, of: step.task, before: main, isEnding: isEnding)
         } catch {
             try await runtime.remove(configuration.id)
             throw error as? TaskFailure ?? TaskFailure(ofStartHook: "\(name): \(error)", prefix: "pre_start: ")
         }
         try await runtime.remove(configuration.id)
         append(result.output, toLogOf: main)
-        if let fault = result.fault(of: name, within: WorkerLimits.startStepTime) {
+        if let fault = result.fault(of: name, within: WorkerLimits.startStepTime, errors: errors) {
             throw TaskFailure(ofStartHook: fault, prefix: "pre_start: ")
         }
     }
@@ -112,7 +112,7 @@ extension ContainerTasks {
     /// Runs a step until it exits or times out, or until its task has to stop.
     private func complete(
         _ step: Container, of task: ClusterTask, before main: Container, isEnding: @Sendable () async -> Bool
-    ) async throws -> ExecResult {
+    ) async throws -> (result: ExecResult, errors: [UInt8]) {
         try await step.start()
         let deadline = Clock.now + WorkerLimits.startStepTime
         var exit: ExitRecord?
@@ -127,11 +127,15 @@ extension ContainerTasks {
             }
             exit = try await step.wait(upTo: WorkerLimits.startStepPollInterval)
         }
-        var output: [UInt8] = []
-        for try await line in step.log.entries(tail: WorkerLimits.startStepLines) { output += line.text }
-        return ExecResult(
+        var (output, errors): ([UInt8], [UInt8]) = ([], [])
+        for try await line in step.log.entries(tail: WorkerLimits.startStepLines) {
+            output += line.text
+            if line.stream == .stderr { errors += line.text }
+        }
+        let result = ExecResult(
             exitCode: exit?.exitCode ?? -1, timedOut: exit == nil, output: output.suffix(WorkerLimits.startStepBytes),
             outputWasCut: output.count > WorkerLimits.startStepBytes)
+        return (result, errors.suffix(WorkerLimits.startStepBytes))
     }
 
     /// Writes to the standard output of a container that has not started, from where its supervisor logs it.
