@@ -24,6 +24,8 @@ struct StackWait {
     var detachOptions: String?
     /// The IDs of the tasks that had not ended before the plan's first step.
     var formerTasks: Set<String> = []
+    /// See ``StackWatch/watchesRollbacks``.
+    var watchesRollbacks = false
 
     func run() async throws {
         var own = self
@@ -35,6 +37,7 @@ struct StackWait {
         let start = ContinuousClock.now
         var watch = StackWatch(stack: stack, timeout: options.limit, plan: plan, guests: guests)
         watch.excuse(scope.excused)
+        watch.watchesRollbacks = watchesRollbacks
         var printer = ProgressPrinter(isQuiet: options.quiet, to: engine.output)
         defer { printer.end() }
         var data = DataWait()
@@ -123,7 +126,8 @@ extension EngineClient {
     /// Waits until the stack's services have converged to their present specs.
     package func awaitStack(_ name: String, _ wait: Waiting) async throws {
         let requested = try await StackSnapshot(at: name, self).requested
-        try await StackWait(engine: self, stack: name, options: wait, requested: requested).run()
+        try await StackWait(engine: self, stack: name, options: wait, requested: requested, watchesRollbacks: true)
+            .run()
     }
 }
 

@@ -90,6 +90,7 @@ struct ServiceWait {
                 if progress.state.running.contains(where: { $0.node != slot?.NodeID }) { progress.verdict = .working }
             }
             let facts = progress.facts
+            if watch == nil, notes != nil { watch = FirstStartWatch(afterRollbackOf: facts, timeout: limit) }
             watch?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary, caution: poll.service.rollbackCaution))

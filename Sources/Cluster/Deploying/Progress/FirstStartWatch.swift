@@ -15,6 +15,8 @@ public struct FirstStartWatch: Sendable {
     public var countsAllFailures = false
     /// Whether a passed health check ends the watch of a replica that has not failed.
     var trustsHealth = false
+    /// Whether replicas that have just started are watched too.
+    private var watchesStarts = false
     private var hasConverged = false
     /// The first and last look at which each task was running.
     private var seen: [String: ClosedRange<Duration>] = [:]
@@ -25,6 +27,15 @@ public struct FirstStartWatch: Sendable {
     public init(monitor: Duration, timeout: Duration?, isNew: Bool) {
         period = min(monitor, timeout ?? monitor)
         self.isNew = isNew
+    }
+
+    /// Watches a rollback that a command has asked for; nil until it is complete. The managers complete it at once if a
+    /// paused update has already given the replicas back to the former version, even if that one crashes too.
+    public init?(afterRollbackOf service: ServiceFacts, timeout: Duration?) {
+        guard service.isAsRequested, service.update?.state == .rollbackCompleted else { return nil }
+        // The long monitoring period of an update must not delay its rollback.
+        self.init(monitor: min(service.monitor, UpdateConfig().monitor), timeout: timeout, isNew: false)
+        watchesStarts = true
     }
 
     /// - Parameters:
@@ -55,7 +66,8 @@ public struct FirstStartWatch: Sendable {
         let longest: Duration = tasks.filter { isNew && $0.state == .failed }.map { uptime(of: $0) }.max() ?? .zero
         let needed: Duration = max(period, min(longest * 3 / 2, WaitLimits.prolongedWatch))
         let isWatching = progress.running.contains { task in
-            let isTrusted = !isNew || trustsHealth && task.health == .healthy
+            let isYoung = watchesStarts && date - (task.since ?? date) < period
+            let isTrusted = !isNew && !isYoung || trustsHealth && task.health == .healthy
             return (!isTrusted || failing.contains(task.replica)) && !proven.contains(task.replica)
                 && uptime(of: task) < needed
         }

@@ -26,6 +26,8 @@ public struct StackWatch: Sendable {
     private var canaryTime = Duration.zero
     private var monitored: [String: (isNew: Bool, hasPeers: Bool, isStrict: Bool)] = [:]
     private let countsAllFailures: Bool
+    /// Whether a command has rolled the stack back, so that the former versions are watched for failures.
+    public var watchesRollbacks = false
 
     /// - Parameters:
     ///   - plan: says which services are new, and which are watched strictly: even after their health check has
@@ -113,8 +115,11 @@ public struct StackWatch: Sendable {
                 watch.trustsHealth = !isStrict
                 firstStarts[name] = watch
             }
+            if watchesRollbacks, firstStarts[name] == nil {
+                firstStarts[name] = FirstStartWatch(afterRollbackOf: service.facts, timeout: timeout)
+            }
             // The managers watch the tasks of an update.
-            if service.facts.update == nil || service.facts.update?.state == .completed {
+            if watchesRollbacks || service.facts.update == nil || service.facts.update?.state == .completed {
                 firstStarts[name]?.judge(&progress, of: service.facts, at: now, date: date)
             }
             if progress.verdict == .converged, let limit = listenerTimeouts[name],
