@@ -49,6 +49,33 @@ class LateChecksAndKills(AppCase):
         self.swarmctl("exec", container, "touch", "/data/go")
         self.becomes(self.ids, [task["ID"]])
 
+    def test_a_rollback_waits_for_a_migration_on_the_same_image(self) -> None:
+        def deploy(line: str, *options: str) -> Result:
+            file = self.file(healthcheck=CHECK, command=shell(f"{line}; touch /tmp/up; sleep 9999"))
+            return self.deploy({"x-swarm-edition": 2027} | file, *options, must_succeed=False)
+
+        self.assertEqual(deploy("true").status, 0)
+        late = deploy("echo half >/data/log; until test -e /data/go; do sleep 0.1; done; echo whole >/data/log",
+                      "--timeout=4s")
+        self.assertEqual(late.status, 3, late.output)
+        self.assertIn("may be converting its data", late.output)
+        status = self.swarmctl("status", must_succeed=False)
+        self.assertEqual(status.status, 2, status.output)
+        self.assertRegex(status.output, f"(?s){self.app} has 0 of 1 replicas.*start_period")
+        (task,) = self.bed.get("/tasks", filters={"service": [self.app], "desired-state": ["running"]})
+        self.swarmctl("exec", task["Status"]["ContainerStatus"]["ContainerID"], "touch", "/data/go")
+        self.becomes(lambda: self.ids() not in ([], [task["ID"]]), True)
+        self.assertEqual(self.inside("cat", "/data/log"), "whole")
+
+    def test_a_program_that_always_starts_late_is_named_and_restarts(self) -> None:
+        self.deploy(self.file())
+        late = shell("until test $(wc -l </tmp/checks) -gt 8; do sleep 0.1; done 2>/dev/null; touch /tmp/up; httpd -f")
+        check = CHECK | {"test": "echo >>/tmp/checks; test -e /tmp/up"}
+        self.assertIn("set `start_period: 1m`", self.deploy(self.file(healthcheck=check, command=late)).output)
+        (task,) = self.tasks(self.app)
+        self.swarmctl("kill", task["Status"]["ContainerStatus"]["ContainerID"])
+        self.becomes(lambda: self.ids() not in ([], [task["ID"]]), True)
+
     def test_a_version_that_listens_is_stopped_for_its_health(self) -> None:
         self.deploy(self.file(healthcheck=CHECK, command=shell("touch /tmp/up; sleep 9999")))
         self.fails_with("unhealthy", self.deploy, self.file(healthcheck=CHECK, command="httpd -f"), "--timeout=30s")
@@ -90,6 +117,28 @@ class LateChecksAndKills(AppCase):
         self.assertNotIn("protocol: https", self.deploy(file).output + status())
 
 
+@slow
+class RollbacksToACrashingVersion(AppCase):
+    budget_seconds, at_once = 60, 2
+
+    def check(self, *command: str) -> None:
+        """Both versions crash on a broken file, two seconds after their start."""
+        program = shell("test -e /data/broken && sleep 2 && exit 1; sleep 9999")
+        file = self.file(command=program, deploy={"restart_policy": {"delay": "100ms"}})
+        self.deploy(file)
+        self.inside("touch", "/data/broken")
+        file["services"]["app"]["environment"] = {"V": 2}
+        self.fails_with("paused", self.deploy, file)
+        self.becomes(lambda: [task["Spec"]["ContainerSpec"].get("Env") for task in self.tasks(self.app)], [None])
+        self.fails_with("failed 3 times", self.swarmctl, *command)
+
+    def test_the_rollback_of_a_service_fails(self) -> None:
+        self.check("service", "rollback", self.app)
+
+    def test_the_rollback_of_a_stack_fails(self) -> None:
+        self.check("stack", "rollback", "--to=1", self.name)
+
+
 class StartSteps(AppCase):
     budget_seconds, at_once = 40, 4
 
@@ -128,15 +177,16 @@ class StartSteps(AppCase):
         self.assertEqual(self.inside("tail", "-n3", "/data/log").splitlines(), ["end", *first])
 
     def test_a_failing_step_ends_its_task(self) -> None:
-        steps = [{"command": shell("echo no schema; exit 3")}, {"command": "touch /data/second"}]
+        failing = shell("echo no schema >&2; echo '  at main' >&2; sleep 0.1; echo bye; exit 3")
+        steps = [{"command": failing}, {"command": "touch /data/second"}]
         self.deploy(self.file())
         self.fails_with("exit code 3: no schema", self.deploy, self.file(pre_start=steps), "--on-failure=rollback")
         self.assertEqual(self.inside("ls", "/data"), "")
 
     def test_added_replicas_and_commands_run_no_step(self) -> None:
         self.deploy(self.file(pre_start=[{"command": shell("echo step >>/data/log")}]))
-        self.swarmctl("service", "scale", f"{self.app}=2")
-        self.swarmctl("service", "update", "--env-add=V=2", self.app)
+        for words in (["scale", f"{self.app}=2"], ["update", "--env-add=V=2", self.app]):
+            self.assertRegex(self.swarmctl("service", *words).stderr, "pre_start .* is skipped")
         self.assertEqual(self.swarmctl("service", "run", self.app, "--", "cat", "/data/log").text, "step")
         self.assertIn("pre_start is skipped", self.swarmctl("service", "logs", self.app).output)
 

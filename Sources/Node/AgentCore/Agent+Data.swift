@@ -10,11 +10,8 @@ extension Agent {
         guard !isMutant("CONVERSION_KILLED"), record.status.state == .starting, task.hasWritableData, !task.isOfJob,
             task.serviceVersion > 1, task.spec.container.healthcheck?.startPeriod ?? .zero == .zero
         else { return false }
-        if let proven = task.predecessorPorts, proven.taskVersion >= task.serviceVersion, !proven.ports.isEmpty {
-            return false
-        }
         // A rollback or a forced update gives a new version to a spec that has been up before.
-        return !records.values.contains { other in
+        let earlier = records.values.filter { other in
             guard other.task.serviceID == task.serviceID, other.task.slot == task.slot, other.task.id != task.id,
                 let container = other.status.container,
                 container.health == .healthy || !container.listeningPorts.isEmpty
@@ -23,6 +20,9 @@ extension Agent {
             spec.forceUpdate = task.spec.forceUpdate
             return spec.makesSameTask(as: task.spec)
         }
+        // A spec that has come up late may always need that long.
+        if !earlier.isEmpty { return earlier.contains { $0.status.findings.contains(.lateStart) } }
+        return task.predecessorPorts.map { $0.taskVersion < task.serviceVersion || $0.ports.isEmpty } ?? true
     }
 
     /// Whether the shell has to scan the task's ports before it reports a failed check, because no monitor does. In the

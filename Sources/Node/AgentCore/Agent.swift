@@ -389,6 +389,7 @@ public struct Agent: Sendable {
         guard let record = records[id], record.phase == .running else { return [] }
         let isConverting = exitCode != 0 && mayConvertData(record)
         health[id]?.onResult(exitCode: exitCode, mayConvertData: isConverting, now: now)
+        if health[id]?.isLate == true { return onFindings(id, .lateStart) }
         guard let state = health[id]?.state, var container = record.status.container, container.health != state else {
             return []
         }

@@ -23,6 +23,7 @@ public struct HealthMonitor: Hashable, Sendable {
     private var countsAt: Instant
     /// Consecutive failures.
     public private(set) var failures = 0
+    private var excusedFailures = 0
     /// Number of probes completed while starting.
     private var startProbes = 0
     /// Nil while no probe runs.
@@ -59,6 +60,9 @@ public struct HealthMonitor: Hashable, Sendable {
         return [.probe(timeout: timeout)]
     }
 
+    /// Whether the container would be unhealthy if no failure had been excused.
+    var isLate: Bool { state == .starting && failures + excusedFailures >= retries }
+
     /// The program listens at a port, so it is past any conversion of its data.
     mutating func onListening() { conversionEnd = nil }
 
@@ -72,9 +76,9 @@ public struct HealthMonitor: Hashable, Sendable {
         if exitCode == 0 {
             failures = 0
             state = .healthy
-        } else if state != .starting || now >= countsAt && !isExcused {
+        } else if state != .starting || now >= countsAt {
             countsAt = now + interval
-            failures += 1
+            if isExcused, state == .starting { excusedFailures += 1 } else { failures += 1 }
             if failures >= retries { state = .unhealthy }
         }
         nextProbeAt = now + pause(after: effort, now: now)

@@ -366,6 +366,12 @@ extension ProblemSurvey {
         if tasks.contains(where: { $0.status.statedCause == .missingCheck }) {
             problem.details.append(
                 .open("the image cannot run the program of its health check: add it, or correct the check"))
+        } else if let late = tasks.first(where: {
+            $0.status.findings.contains(.lateStart) && $0.status.state == .starting
+        }) {
+            problem.details += late.texts(of: .lateStart).map { .open($0) }
+        } else if tasks.contains(where: { $0.status.cause == .unhealthy }) {
+            problem.details.append(.open("if it only needs longer to start, raise start_period in its healthcheck"))
         }
         let limited = tasks.first { $0.status.cause != .outOfMemory && !$0.status.findings.isDisjoint(with: .limits) }
         for text in limited?.texts(of: .limits) ?? [] { problem.details.append(.open(text)) }

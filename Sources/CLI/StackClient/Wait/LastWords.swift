@@ -113,8 +113,11 @@ extension Docker.Task {
     /// The faults that its node has measured, each with its remedy.
     func findings(among kinds: TaskFindings) -> [String] {
         let limits = Spec.Resources?.Limits
+        let since = Status.State == "running" ? Status.Timestamp.flatMap { Timestamp(rfc3339: $0) } : nil
+        let startTime: Duration? = since.flatMap { end in Timestamp(rfc3339: CreatedAt).map { end - $0 } }
         return TaskFindings(names: Status.ContainerStatus?.Findings ?? []).intersection(kinds)
-            .texts(memoryBytes: limits?.MemoryBytes ?? 0, pids: limits?.Pids ?? 0).map { "\(place): \($0)." }
+            .texts(memoryBytes: limits?.MemoryBytes ?? 0, pids: limits?.Pids ?? 0, startTime: startTime)
+            .map { "\(place): \($0)." }
     }
 
     /// Nil for a job's task, and where the node's error has the remedy, as for ports.

@@ -32,7 +32,8 @@ package struct MistakeNotices {
 
     /// The findings about the living tasks of the newest specs, each once, and for one task of a service.
     package mutating func findings(
-        _ kinds: TaskFindings = [.limits, .refusals, .lostVisitors], of facts: [TaskFacts], among tasks: [Docker.Task],
+        _ kinds: TaskFindings = [.limits, .refusals, .lostVisitors, .lateStart], of facts: [TaskFacts],
+        among tasks: [Docker.Task],
         services specs: [Docker.Service] = []
     ) -> [String] {
         func current(_ task: Docker.Task) -> TaskFindings {
@@ -68,7 +69,7 @@ package struct MistakeNotices {
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }
-        text += findings(.limits, of: services.flatMap(\.tasks), among: tasks)
+        text += findings([.limits, .lateStart], of: services.flatMap(\.tasks), among: tasks)
         for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {
             // A rollback of the whole stack would also take back a database that the deployment has upgraded.
             let remedy =

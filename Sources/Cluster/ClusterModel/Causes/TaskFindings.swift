@@ -14,6 +14,8 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     public static let refusedFork = TaskFindings(rawValue: 16)
     /// The port of a route without TLS has answered a TLS handshake. The route may have been corrected since.
     public static let speaksTLS = TaskFindings(rawValue: 32)
+    /// It has failed more health checks at its start than they allow, and was spared because it may convert its data.
+    public static let lateStart = TaskFindings(rawValue: 64)
 
     public static let refusals: TaskFindings = [.refusedHost, .redirectLoop, .speaksTLS]
     public static let limits: TaskFindings = [.memoryKill, .refusedFork]
@@ -22,6 +24,7 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     private static let faults: [(finding: TaskFindings, name: String)] = [
         (.refusedHost, "refused-host"), (.redirectLoop, "redirect-loop"), (.memoryKill, "memory-kill"),
         (.refusedFork, "refused-fork"), (.lostVisitors, "lost-visitors"), (.speaksTLS, "speaks-tls"),
+        (.lateStart, "late-start"),
     ]
 
     public init(names: [String]) { self.init(Self.faults.filter { names.contains($0.name) }.map { $0.finding }) }
@@ -29,8 +32,18 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     public var names: [String] { Self.faults.filter { contains($0.finding) }.map { $0.name } }
 
     /// A text for each fault, with its remedy. The arguments are the task's limits, or 0 without one.
-    public func texts(memoryBytes: Int64 = 0, pids: Int64 = 0) -> [String] {
+    ///
+    /// - Parameter startTime: from the task's creation until it ran; nil if it does not run.
+    public func texts(memoryBytes: Int64 = 0, pids: Int64 = 0, startTime: Duration? = nil) -> [String] {
         var texts: [String] = []
+        if contains(.lateStart) {
+            let seconds = startTime.map { max(1, $0.components.seconds) }
+            let value = seconds.map { ": \($0 / 30 + 1)m" } ?? ""
+            texts.append(
+                "its start \(seconds.map { "took \($0) s," } ?? "takes") longer than its health check allows. It has up to "
+                    + "ten minutes to convert its data. If it always starts slowly, set `start_period\(value)` in its healthcheck"
+            )
+        }
         if contains(.refusedHost) {
             let whom = contains(.lostVisitors) ? "a host name that the previous version served" : "visitors"
             texts.append("it answers \(whom) with 400 or 421. \(FirstAnswer.hostRemedy)")

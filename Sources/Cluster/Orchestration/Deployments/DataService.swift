@@ -86,6 +86,16 @@ struct DataService {
         }
     }
 
+    /// Whether a task has started, and has neither served nor listened. Its node spares such a task too, because a changed
+    /// variable or command can begin a conversion as a new image does.
+    func mayConvert(after verdict: Timestamp) -> Bool {
+        attempts(before: verdict).contains { task in
+            task.status.state >= .starting && !task.isOfJob && !task.status.isFullyServing && !task.hasPorts
+                && task.status.container?.health != .healthy && task.status.statedCause?.listenerFault == nil
+                && isWithin(service.spec.dataStartPeriod, of: task.startTime)
+        }
+    }
+
     // MARK: The former version on trial
 
     enum Trial {

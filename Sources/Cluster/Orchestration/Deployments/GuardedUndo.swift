@@ -115,11 +115,11 @@ struct GuardedUndo {
     private mutating func decide(_ change: StoredDeployment.ServiceChange, _ present: Service?) {
         if let service = present, let data = data(of: service) {
             // No former version waits for the place of a first one, and some programs listen during their set-up.
-            if hasNewImage(service), data.isStarting(after: stored.since, takesWholePeriod: stored.returnTo == 0),
-                !isMutant("START_CUT_SHORT")
-            {
-                return set(.waiting, change.name)
-            }
+            let isStarting =
+                hasNewImage(service)
+                ? data.isStarting(after: stored.since, takesWholePeriod: stored.returnTo == 0)
+                : target(change.name)?.isSameVersion(as: service.spec) == false && data.mayConvert(after: stored.since)
+            if isStarting, !isMutant("START_CUT_SHORT") { return set(.waiting, change.name) }
             if hasNewImage(service), let former = renamed(to: service.spec), data.hasUpgradedDatabase(of: former) {
                 return keep(service, former)
             }

@@ -48,7 +48,9 @@ extension UpdatePass {
             hasEntryPort: !entry.isDisjoint(with: common), unusedEntryPorts: entry.subtracting(common).sorted())
         if let asked = serving.first(where: { !$0.admittedAddresses.isEmpty }) {
             found.admittedAddresses = asked.admittedAddresses
-        } else if let known, known.taskVersion == version, serving.allSatisfy({ $0.status.findings.isEmpty }) {
+        } else if let known, known.taskVersion == version,
+            serving.allSatisfy({ $0.status.findings.isSubset(of: .lateStart) })
+        {
             // A restarted task serves before it has answered.
             found.admittedAddresses = known.admittedAddresses
         }

@@ -48,3 +48,19 @@ import Testing
         #expect(shop.images == ["api v1", "store v3", "web v2"] && shop[id]?.isFinished == true)
     }
 }
+
+/// A deployment has failed while its store starts with other settings, on the same image.
+@Test(arguments: [TaskState.starting, .preparing])
+func `A rollback waits for a started task whose image is unchanged`(state: TaskState) throws {
+    var shop = try Shop()
+    try shop.write("store", image: "v1", by: nil, volume: "old")
+    let id = try shop.submit(["store"])
+    try shop.write("store", image: "v1", by: id, volume: "data")
+    let (node, store) = (try shop.world.node("n1"), try shop.service("store"))
+    _ = try shop.world.task(of: store, on: node.id, state)
+    try shop.report(id) { ($0.phase, $0.cause, $0.client) = (.rollingBack, Cause(DeploymentCause.timedOut), .detached) }
+    try shop.pass(seconds: 585)
+    #expect((try shop.service("store").spec.task == store.spec.task) == (state == .starting))
+    try shop.pass(seconds: 30)
+    #expect(try shop.service("store").spec.task != store.spec.task)
+}

@@ -96,6 +96,21 @@ import Testing
         #expect(seconds == (wasUp ? 20 : 610))
     }
 
+    @Test(arguments: [1, 2]) mutating func aSpecThatCameUpLateIsSparedAtItsRestart(failures: Int) {
+        let former = run()
+        for exitCode in [Int32](repeating: 1, count: failures) + [0] {
+            now = now + .seconds(10)
+            _ = agent.onHealthResult(former.id, exitCode: exitCode, now: now, wallClock: clock)
+        }
+        #expect(agent[former.id]?.status.findings == (failures == 2 ? .lateStart : []))
+        _ = end(former, outlastsGrace: false)
+        let task = run(version: 3) {
+            $0.predecessorPorts = VersionPorts(taskVersion: 3, ports: [80], hasEntryPort: true)
+        }
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == (failures == 2 ? 610 : 20))
+    }
+
     @Test(arguments: [true, false], [true, false])
     mutating func onlyAKillWithDataIsNamed(hasData: Bool, outlastsGrace: Bool) throws {
         let task = run { if !hasData { $0.spec.container.mounts = [] } }
