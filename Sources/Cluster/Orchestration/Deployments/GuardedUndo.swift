@@ -120,7 +120,11 @@ struct GuardedUndo {
                 ? data.isStarting(after: stored.since, takesWholePeriod: stored.returnTo == 0)
                 : target(change.name)?.isSameVersion(as: service.spec) == false && data.mayConvert(after: stored.since)
             if isStarting, !isMutant("START_CUT_SHORT") { return set(.waiting, change.name) }
-            if hasNewImage(service), let former = renamed(to: service.spec), data.hasUpgradedDatabase(of: former) {
+            // A removed service cannot go on trial, so an upgrade that has run under a new name stays.
+            if hasNewImage(service), let former = renamed(to: service.spec),
+                data.hasUpgradedDatabase(of: former)
+                    || data.hasRun && former.task.container.imageBaseName == service.spec.task.container.imageBaseName
+            {
                 return keep(service, former)
             }
             if let former = target(change.name), former.mode.kind == service.spec.mode.kind, !former.mode.isJob {
