@@ -415,7 +415,7 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
             "ConnectionFaults", "CArchive", "ContainerInit", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix,
-            "LogForwarding", nioSSL, asyncHTTPClient, nioHTTP1,
+            "LogForwarding", "ContainerFiles", nioSSL, asyncHTTPClient, nioHTTP1,
         ], for: .size),
     tests(
         "WorkerNode",

@@ -2,11 +2,13 @@
 
 import base64
 import os
+import re
 import tarfile
 from pathlib import Path
 
 from harness import IMAGE, LabCase, slow
 from harness.commands import Fault
+from harness.disks import replace_disk
 
 STATE = "/var/lib/swarm"
 FILLER = f"{STATE}/filler"
@@ -143,6 +145,75 @@ class FullSoleManager(SmallDiskCase):
         self.expect_resumed()
         self.swarmctl("pull", "kept:1")
         self.assertEqual(self.bed.get("/images/kept:1/json")["Id"], pushed)
+
+
+class FilledCase(LabCase):
+    """A sole manager with a small disk, which its tasks fill."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        replace_disk(cls.lab, "n1", "tmpfs", 300, STATE)
+        cls.bed.wait_for_nodes()
+
+    def video(self, **settings: object) -> dict[str, object]:
+        return {"services": {"video": {"image": IMAGE, "init": True, "command": "sleep 999"} | settings}}
+
+    def write_in(self, slot: int, script: str) -> None:
+        self.swarmctl("exec", f"{self.name}_video.{slot}", "sh", "-c", script, must_succeed=False)
+
+    def status(self) -> str:
+        return self.swarmctl("status", must_succeed=False).stdout
+
+    def free_mebibytes(self) -> int:
+        return int(self.on("n1", "df", "--output=avail", "-m", STATE).text.split()[-1])
+
+    def follow_advice(self, pattern: str) -> None:
+        self.becomes(lambda: bool(re.search(pattern, self.status())), True)
+        self.on("n1", *re.findall(pattern, self.status())[0].split())
+
+
+class FilledByATask(FilledCase):
+    def test_the_advised_update_frees_the_disk(self) -> None:
+        self.deploy(self.video(deploy={"update_config": {"monitor": "1s"}}))
+        self.write_in(1, "cat /dev/zero >/tmp/transcode")
+        self.follow_advice(rf"swarmctl service update --force {self.name}_video")
+        self.assertGreater(self.free_mebibytes(), 200)
+
+
+@slow
+class FilledInOtherWays(FilledCase):
+    budget_seconds = 200
+
+    def test_a_deployment_begins_with_the_replica_that_has_taken_the_inodes(self) -> None:
+        self.deploy(self.video(deploy={"replicas": 2}))
+        self.write_in(2, "seq 8000 | sed s,^,/tmp/, | xargs touch")
+        self.becomes(lambda: f"inodes are files and logs of {self.name}_video.2" in self.status(), True)
+        self.deploy(self.video(deploy={"replicas": 2}, tmpfs=["/tmp"]))
+        self.becomes(lambda: "inodes" in self.status(), False)
+
+    def test_a_task_whose_end_frees_too_little_runs_on(self) -> None:
+        self.deploy(self.video())
+        before = self.bed.get("/containers/json")[0]["Id"]
+        self.write_in(1, "truncate -s 1G /tmp/sparse; head -c 1000000 /dev/zero >/tmp/small")
+        self.addCleanup(self.on, "n1", "rm", FILLER)
+        self.on("n1", "sh", "-c", f"! cat /dev/zero >{FILLER}")
+        self.fails_with("the old task runs on", self.swarmctl, "service", "update", "--force", f"{self.name}_video")
+        self.assertEqual([container["Id"] for container in self.bed.get("/containers/json")], [before])
+
+    def test_the_advised_commands_free_data_that_was_kept_aside(self) -> None:
+        bound, volume = f"{STATE}/uploads", f"{self.name}-aside-20261225T140320"
+        self.on("n1", "mkdir", bound, f"{bound}.before-20261225140320", f"{bound}.before-lunch")
+        self.deploy(self.video(volumes=[f"{bound}:/uploads"]))
+        self.swarmctl("volume", "create", "--label", f"swarm.volume.aside-of={self.name}", volume)
+        for folder in (f"{bound}.before-20261225140320", f"{bound}.before-lunch"):
+            self.on("n1", "fallocate", "-l", "8M", f"{folder}/photo")
+        self.on("n1", "sh", "-c", f"! cat /dev/zero >{STATE}/volumes/{volume}/_data/rows")
+        self.follow_advice(rf"rm -r {bound}\S+")
+        self.on("n1", "rm", "-r", f"{bound}.before-lunch")
+        self.becomes(lambda: "(16 of 300 MiB were free)" in self.status(), True)
+        self.follow_advice(rf"swarmctl volume rm {volume}")
+        self.assertGreater(self.free_mebibytes(), 200)
 
 
 @slow

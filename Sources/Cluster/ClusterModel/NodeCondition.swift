@@ -42,12 +42,14 @@ public struct NodeCondition: Hashable, Sendable {
     public var kind: Kind
     /// When a leader first heard of it, by the leader's clock. Agents leave it zero.
     public var since: Timestamp
-    /// What the node measured when the condition began. It is for people, and decides nothing.
+    /// What the node measured when the condition began, or lately for a disk. It is for people, and decides nothing.
     public var measured: String
     /// For ``Kind/overlay``: the peers that do not answer, sorted.
     public var silentPeers: [NodeID]
     /// Whether the network or the process answers again. The condition is still listed, in case the fault returns.
     public var isRecovering = false
+    /// For ``Kind/disk`` and ``Kind/inodes``: the largest users that a command can remove, largest first.
+    public var diskUsers: [DiskUser] = []
 
     public init(kind: Kind, since: Timestamp = .zero, measured: String = "", silentPeers: [NodeID] = []) {
         self.kind = kind
@@ -66,6 +68,36 @@ extension NodeCondition: StructMessage {
         try coder.field(3, "measured", &measured)
         try coder.list(4, "silent_peers", &silentPeers)
         try coder.field(5, "is_recovering", &isRecovering)
+        try coder.list(6, "disk_users", &diskUsers)
+        coder.uses(.diskUser, if: !diskUsers.isEmpty)
+    }
+}
+
+/// Files on a node's short disk: a running task's own, outside of volumes and binds, or data that was kept aside.
+public struct DiskUser: Hashable, Sendable {
+    /// The most that one condition names.
+    public static let limit = 5
+
+    public var task: TaskID?
+    /// Without a task: the name of an aside volume, or the absolute path of a bind's former files.
+    public var aside: String
+    /// Allocated bytes, so the holes of sparse files do not count.
+    public var bytes: UInt64
+    public var inodes: UInt64
+
+    public init(task: TaskID? = nil, aside: String = "", bytes: UInt64, inodes: UInt64) {
+        (self.task, self.aside, self.bytes, self.inodes) = (task, aside, bytes, inodes)
+    }
+}
+
+extension DiskUser: StructMessage {
+    public static let blank = DiskUser(bytes: 0, inodes: 0)
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "task", &task)
+        try coder.field(2, "aside", &aside)
+        try coder.field(3, "bytes", &bytes)
+        try coder.field(4, "inodes", &inodes)
     }
 }
 

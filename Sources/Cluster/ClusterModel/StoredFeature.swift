@@ -79,6 +79,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case deployment
     case nodeRoutes
     case otherAddress
+    /// ``NodeCondition/diskUsers``.
+    case diskUser
     /// `Service.slotAddresses` and ``NetworkAttachment/isInherited``.
     case slotAddress
     case unguardedPort
@@ -144,6 +146,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .finding: EngineVersion(0, 8, 0)
+        case .diskUser: EngineVersion(0, 9, 0)
         case .kitScope, .imageUpdate, .messageChannel, .dnsProvider, .doorPort, .backendTLS: EngineVersion(0, 8, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
@@ -249,6 +252,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .sidecar: "a service in the network of another"
         case .userNamespace: "a user namespace"
         case .trafficGuard: "a service with x-egress or x-allow"
+        case .diskUser: "a report of what fills a disk"
         case .otherAddress: "a node with a separate address for the overlay"
         case .formerHostname: "the former host name of a node"
         case .slotAddress: "a replica that keeps its address"

@@ -544,6 +544,7 @@ extension Agent {
             ]
         case (.prepared, true):
             guard record.task.desiredState == .running, !hasLeaseExpired(record.task, now: now) else { return [] }
+            if record.isDeferred { return resumePreparation(of: record.task, now: now, wallClock: wallClock) }
             if let waiting = statusAwaitingWriter(record) {
                 waitingWriters.insert(id)
                 return waiting == record.status ? [] : move(id, to: .prepared, waiting)
@@ -556,7 +557,7 @@ extension Agent {
                 state: .starting, timestamp: wallClock, message: Agent.startingMessage,
                 container: record.status.container)
             return move(id, to: .starting, status) + [.start(id)]
-        case (.accepted, false):
+        case (.prepared, false) where record.isDeferred, (.accepted, false):
             return move(id, to: .ended, TaskStatus(state: .shutdown, timestamp: wallClock, message: "shutdown"))
                 + reconcile(id, now: now, wallClock: wallClock)
         case (.preparing, false): return [.cancelPreparation(id)]

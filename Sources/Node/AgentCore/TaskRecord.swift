@@ -34,6 +34,8 @@ public struct TaskRecord: Hashable, Sendable {
     var imagePorts: Set<UInt16> = []
     /// The container has inherited an anonymous volume that another task of its slot still had. Not saved either.
     var sharesSlotVolume = false
+    /// The task is reported as ready, but gets its container only after its predecessor's end. Not saved either.
+    var isDeferred = false
     enum ServerSearch { case due, underWay, foundNone }
     var serverSearch = ServerSearch.due
 

@@ -349,6 +349,9 @@ public final class ContainerRuntime: Sendable {
         return (SupervisorRecords.readState(folder)?.createdAt, SupervisorRecords.readExit(folder))
     }
 
+    /// Whether the files of a removed container still take room.
+    public func isDeleting(_ id: String) -> Bool { removed.contains(id) }
+
     /// The parent of all container directories.
     public var folder: String { settings.stateFolder }
 

@@ -28,6 +28,8 @@ final class ContainerTrash: Sendable {
         if Errno.current != .noSuchFile { try File.removeTree(folder) }
     }
 
+    func contains(_ id: String) -> Bool { (try? File.names(in: place))?.contains { $0.hasPrefix(id + ".") } == true }
+
     private func delete(_ path: String) {
         // After a failure, the next daemon retries.
         thread.give { try? File.removeTree(path) }

@@ -566,10 +566,27 @@ public actor Worker {
                 if self.isDrill {
                     try await runtime.enclose(task, in: task.networks.compactMap { self.agent.networks[$0.network] })
                 }
+                await runtime.makeRoom(for: task.id)
                 result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
-            } catch { result = .failure(await runtime.diagnose(error, of: task.id)) }
+            } catch {
+                result = .failure(await runtime.diagnose(error, of: task.id))
+                if await self.deferPreparation(of: task, cause: result.cause) { return }
+            }
             self.prepared(task.id, result)
         }
+    }
+
+    /// - Returns: whether a failed preparation is repeated after the end of a predecessor that fills the disk.
+    private func deferPreparation(of task: ClusterTask, cause: TaskCause) async -> Bool {
+        guard let missing = runtime.missingRoom else { return false }
+        let files = await runtime.ownFiles(inSlotOf: task) { $0.isRunning }
+        let directives = agent.onDiskFull(
+            task.id, cause: cause, missing: missing, ownFiles: files, now: Clock.now, wallClock: Clock.wallTime)
+        guard let directives else { return false }
+        work[task.id] = nil
+        preparations[task.id] = nil
+        perform(directives)
+        return true
     }
 
     /// Reports the activities of all preparations in one batch per interval, until none is left.
@@ -601,6 +618,8 @@ public actor Worker {
         run { [runtime] in
             let result: Result<ContainerStatus, TaskFailure>
             do {
+                // Root's reserved blocks may have sufficed for the container, but not for its program.
+                await runtime.makeRoom(for: id)
                 try await self.awaitRoutes(toDependenciesOf: id)
                 try await self.awaitRecord(of: id)
                 try self.leases.cover(id)

@@ -165,6 +165,11 @@ public struct RandomObjects: Sendable {
                 kind: NodeCondition.Kind(name: $0.text()), since: $0.timestamp(), measured: $0.text(),
                 silentPeers: $0.list { $0.id() })
         }
+        for index in description.conditions.indices {
+            description.conditions[index].diskUsers = description.conditions[index].silentPeers.map { peer in
+                DiskUser(task: TaskID(value: peer.value), aside: "\(peer)", bytes: 1, inodes: 2)
+            }
+        }
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }
         description.routes = maybe { $0.nodeRoutes() }

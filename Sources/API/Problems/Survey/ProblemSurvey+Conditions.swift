@@ -91,8 +91,40 @@ extension ProblemSurvey {
             .condition(condition.kind), isFailure ? .failure : .warning, of: .node(node.id), name: name,
             "Node \(name) \(state)", since: condition.since)
         problem.details = [.open(condition.measured)]
-        problem.remedies = remedies(for: condition.kind, of: node, name)
+        for user in condition.diskUsers { add(user, countingFiles: condition.kind == .inodes, to: &problem) }
+        if problem.remedies.isEmpty {
+            problem.remedies = remedies(for: condition.kind, of: node, name)
+        } else {
+            problem.remedies.append(Docker.Remedy("On \(name), see what else uses the disk", "swarmctl", "system", "df"))
+        }
         return problem
+    }
+
+    /// Names a user of the node's disk, and the command that frees its share.
+    private func add(_ user: DiskUser, countingFiles: Bool, to problem: inout Problem) {
+        let amount = countingFiles ? "\(user.inodes) inodes" : "\(user.bytes >> 20) MiB"
+        guard let id = user.task else {
+            let (isPath, purpose) = (user.aside.hasPrefix("/"), "If that data is not needed, on \(problem.name)")
+            problem.details.append(.open("\(amount) are kept aside in \(isPath ? "" : "the volume ")\(user.aside)"))
+            return problem.remedies.append(
+                isPath
+                    ? Docker.Remedy(purpose, "rm", "-r", user.aside)
+                    : Docker.Remedy(purpose, "swarmctl", "volume", "rm", user.aside))
+        }
+        guard let task = tables.tasks[id], !task.status.state.isTerminal, let service = tables.services[task.serviceID]
+        else { return }
+        let name = service.spec.name
+        problem.details.append(
+            .open("\(amount) are files and logs of \(name).\(task.shownSlot), outside of its volumes and binds"))
+        let purpose = "Replace the tasks of \(name), which discards these files"
+        var remedy = Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", name)
+        if service.spec.mode.isJob {
+            remedy = Docker.Remedy("On \(problem.name), end that run", "swarmctl", "rm", "--force", "\(id)")
+        } else if service.spec.update.order == .startFirst {
+            remedy = Docker.Remedy(
+                purpose, "swarmctl", "service", "update", "--force", "--update-order", "stop-first", name)
+        }
+        if !problem.remedies.contains(remedy) { problem.remedies.append(remedy) }
     }
 
     private func remedies(for kind: NodeCondition.Kind, of node: Node, _ name: String) -> [Docker.Remedy] {
@@ -100,7 +132,7 @@ extension ProblemSurvey {
         case .disk, .inodes:
             return [
                 Docker.Remedy("On \(name), see what uses the disk", "swarmctl", "system", "df"),
-                Docker.Remedy("Make room there", "swarmctl", "system", "prune"),
+                Docker.Remedy("Remove unused containers and images there", "swarmctl", "system", "prune"),
             ]
         case .readOnly:
             return [

@@ -55,6 +55,10 @@ extension [NodeCondition] {
                 measured: $0.measured.cut(to: AssignmentLimits.statusTextBytes),
                 silentPeers: $0.silentPeers.prefix(AssignmentLimits.silentPeersPerCondition).sorted())
             condition.isRecovering = $0.isRecovering
+            // A path that is cut would name other files.
+            condition.diskUsers = $0.diskUsers.prefix(DiskUser.limit).filter {
+                $0.aside.utf8.count <= AssignmentLimits.statusTextBytes
+            }
             return condition
         }
         .filter { kinds.insert($0.kind).inserted }.sorted { $0.kind < $1.kind }

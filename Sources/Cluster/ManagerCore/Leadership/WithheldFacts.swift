@@ -107,6 +107,13 @@ struct WithheldFacts {
     mutating func readable(
         conditions reported: [NodeCondition], of node: NodeID, _ tables: ClusterTables
     ) -> [NodeCondition] {
+        var reported = reported
+        // A disk's users are stored with the node's first report after all nodes can read them.
+        if reported.contains(where: { !$0.diskUsers.isEmpty }),
+            StoredFeature.refusal(of: [.diskUser], in: tables) != nil
+        {
+            for index in reported.indices { reported[index].diskUsers = [] }
+        }
         let isWithheld = !reported.isEmpty && StoredFeature.refusal(of: [.nodeCondition], in: tables) != nil
         conditions[node] = isWithheld ? reported : nil
         return isWithheld ? [] : reported

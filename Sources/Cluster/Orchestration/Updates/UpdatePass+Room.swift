@@ -41,6 +41,23 @@ extension UpdatePass {
         return true
     }
 
+    /// The slots to update next. While a replica's own files fill a disk, the serving replicas wait for its replacement,
+    /// because their successors would find no room.
+    func puttingDiskUsersFirst(_ todo: [UpdateProgress.Slot]) -> [UpdateProgress.Slot] {
+        guard service.updateConfig.order == .stopFirst, !isMutant("FILLING_SLOT_UPDATED_LAST") else { return todo }
+        var filling: Set<SlotKey> = []
+        for node in Set(todo.compactMap { $0.outdated.first?.nodeID }) {
+            for user in tables.nodes[node]?.conditions.flatMap(\.diskUsers) ?? [] {
+                guard let task = user.task.flatMap({ tables.tasks[$0] }), task.serviceID == service.id else { continue }
+                filling.insert(task.slotKey)
+            }
+        }
+        guard !filling.isEmpty,
+            progress.slots.contains(where: { filling.contains($0.key) && $0.upSince == nil && !$0.isVacant })
+        else { return todo }
+        return todo.filter { filling.contains($0.key) || !$0.isOutdatedServing }
+    }
+
     /// Nodes name an anonymous volume after its first task, and report it once it is written.
     private func hasWrittenOwnVolume(_ task: ClusterTask) -> Bool {
         task.nodeID.flatMap { tables.nodes[$0] }?.volumes.contains { $0.name.hasPrefix("\(task.id)-") } == true

@@ -291,7 +291,7 @@ struct UpdatePass {
                 "update in progress: all tasks are stopped first, because services wait for each other's ports")
         }
         // Slots that do not serve come first, since replacing them costs no capacity.
-        todo = todo.filter { !$0.isOutdatedServing } + todo.filter(\.isOutdatedServing)
+        todo = puttingDiskUsersFirst(todo.filter { !$0.isOutdatedServing } + todo.filter(\.isOutdatedServing))
         var room = parallelism - busySlots()
         let serving = progress.slots.count { slot in
             slot.current.isEmpty

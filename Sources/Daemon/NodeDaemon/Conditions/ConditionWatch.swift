@@ -15,11 +15,16 @@ final class ConditionWatch: Sendable {
     private let memory: MemoryProbe
     private let network: NodeNetwork
     private let images: LocalImages
+    private let survey: DiskSurvey
     private let log: Logger
     private let present = Mutex<[NodeCondition]?>(nil)
 
-    init(folder: String, cgroup: Cgroup, network: NodeNetwork, images: LocalImages, log: Logger) {
+    init(
+        folder: String, cgroup: Cgroup, network: NodeNetwork, images: LocalImages, log: Logger,
+        diskUsers: @escaping @Sendable () async -> [DiskUser]
+    ) {
         self.folder = folder
+        survey = DiskSurvey(folder: folder, users: diskUsers)
         memory = MemoryProbe(cgroup: cgroup)
         self.network = network
         self.images = images
@@ -54,6 +59,7 @@ final class ConditionWatch: Sendable {
                 samples[inodes.isSick ? .inodes : .disk] = .sick("the manager is suspended until \(folder) has room")
             }
             for transition in tracker.onSamples(samples, now: Clock.now) { note(transition) }
+            tracker.diskReport = await survey.follow(isShort: tracker.isDiskShort)
             if let conditions = tracker.conditions, present.withLock({ exchange(&$0, with: conditions) }) != conditions
             {
                 await worker.setConditions(conditions)

@@ -198,7 +198,8 @@ final class Machine: NodePort {
     func conditionWatch() throws -> ConditionWatch {
         ConditionWatch(
             folder: settings.state, cgroup: try Cgroup(layout: .ofThisNode(), path: settings.cgroupParent),
-            network: network, images: try images.store(), log: log)
+            network: network, images: try images.store(), log: log
+        ) { [tasks, folder = settings.state] in await tasks.current?.diskUsers(besides: folder) ?? [] }
     }
 
     func forgetTasks() {

@@ -22,6 +22,17 @@ public enum ConditionLimits {
     /// A shortage ends at this share of its floor.
     static let recoveryPercent: UInt64 = 125
 
+    /// The room that a new container should find. It leaves a manager enough for its log.
+    static let containerRoom = DiskAmount(bytes: 12 << 20, inodes: 100)
+    /// A disk's user is named above this amount, or above a hundredth of the disk.
+    static let notableDiskUse = DiskAmount(bytes: 64 << 20, inodes: 10_000)
+    /// A smaller change of a short disk's free room causes no new measurement.
+    static let leastDiskChange = DiskAmount(bytes: 1 << 20, inodes: 20)
+    /// The time between two measurements of a short disk whose free room stays the same.
+    public static let diskSurveyInterval = Duration.seconds(300)
+    /// The pause after a measurement lasts at least so many times as long as the measurement.
+    public static let diskSurveyPauses = 10
+
     static let wrongClockSeconds: Int64 = 10
     static let rightClockSeconds: Int64 = 5
     /// The leader's answers that must agree, because a delayed one makes this node's clock seem ahead.

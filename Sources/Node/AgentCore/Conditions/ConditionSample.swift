@@ -14,13 +14,15 @@ public enum ConditionSample: Hashable, Sendable {
     /// Counts as `df` does: blocks that are neither used nor available are no part of the disk.
     public static func disk(_ folder: String, usedBytes: UInt64, freeBytes: UInt64) -> Self {
         let total = freeBytes + min(usedBytes, .max - freeBytes)
+        let report = DiskReport(free: DiskAmount(bytes: freeBytes), total: DiskAmount(bytes: total))
         return supply(freeBytes, of: total, ConditionLimits.diskBytes)
-            ?? .sick("\(folder) is short of space", figures: "\(freeBytes >> 20) of \(total >> 20) MiB were free")
+            ?? .sick("\(folder) is short of space", figures: report.figures(of: .disk))
     }
 
     public static func inodes(_ folder: String, free: UInt64, total: UInt64) -> Self {
-        supply(free, of: total, ConditionLimits.inodes)
-            ?? .sick("\(folder) is short of inodes", figures: "\(free) of \(total) were free")
+        let report = DiskReport(free: DiskAmount(inodes: free), total: DiskAmount(inodes: total))
+        return supply(free, of: total, ConditionLimits.inodes)
+            ?? .sick("\(folder) is short of inodes", figures: report.figures(of: .inodes))
     }
 
     /// - Parameter pools: the machine, and each cgroup that limits all containers. The worst one decides.

@@ -16,6 +16,8 @@ public struct ConditionTracker: Sendable {
     private var phases: [NodeCondition.Kind: Phase] = [:]
     private let start: Instant
     private var isSettled = false
+    /// Gives the conditions of the disk their present figures and their users.
+    public var diskReport: DiskReport?
 
     public init(now: Instant) { start = now }
 
@@ -23,9 +25,17 @@ public struct ConditionTracker: Sendable {
     public var conditions: [NodeCondition]? {
         guard isSettled else { return nil }
         return phases.values.compactMap { phase -> NodeCondition? in
-            if case .present(let condition, _, _) = phase { condition } else { nil }
+            guard case .present(var condition, let text, _) = phase else { return nil }
+            if let diskReport, condition.kind == .disk || condition.kind == .inodes {
+                condition.measured = "\(text) (\(diskReport.figures(of: condition.kind)))"
+                condition.diskUsers = diskReport.largestUsers(of: condition.kind)
+            }
+            return condition
         }.sorted { $0.kind < $1.kind }
     }
+
+    /// Whether a shortage of space or inodes is suspected or present.
+    public var isDiskShort: Bool { phases[.disk] != nil || phases[.inodes] != nil }
 
     /// - Parameter samples: kinds that are missing stay as they are.
     public mutating func onSamples(_ samples: [NodeCondition.Kind: ConditionSample], now: Instant) -> [Transition] {

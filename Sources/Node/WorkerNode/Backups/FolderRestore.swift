@@ -17,6 +17,13 @@ public struct FolderRestore: Sendable {
 
     static var asideSuffix: String { ".before-" + Clock.wallTime.rfc3339.prefix(19).filter(\.isNumber) }
 
+    /// Whether a restore of the bind, or of its stack, has given that path to the former files.
+    static func isAside(_ other: String, of path: String) -> Bool {
+        guard other.hasPrefix(path + ".before-") else { return false }
+        let stamp = other.dropFirst(path.count + ".before-".count).prefix { $0.isNumber || $0 == "T" }
+        return stamp.count(where: \.isNumber) == "20261225140320".count
+    }
+
     /// - Parameter labels: the snapshot's.
     public init(_ path: String, labels: [String: String]) throws(Failure) {
         guard path == path.plainPath, let last = path.pathNames.last else {

@@ -59,6 +59,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case deploymentEndedWhole, deploymentRolledBack, deploymentTakenOver, deploymentCancelled, deploymentRetried
     case clientRolledBack, clientEndedWhole, imageAwaitedHook, storeRolledBack, rollbackUndone
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
+    case fullDiskFreedByUpdate, fullDiskKeptOldTasks
     case clusterConverged, servicesConverged
 }
 

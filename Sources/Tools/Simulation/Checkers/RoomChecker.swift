@@ -1,3 +1,4 @@
+import AgentCore
 import ClusterModel
 import ClusterState
 import Orchestration
@@ -50,5 +51,35 @@ enum RoomChecker {
                 "\(transfer.volumes) go to the full disk of \(target.hostname), although \(free.hostname) has room")
         }
         coverage.note(.fullDiskAvoided)
+    }
+}
+
+/// Checks an update on a disk without room for a container. It goes through if the end of an old task makes that room,
+/// the order is `stop-first`, and the new image is there. Otherwise all old tasks run on.
+extension RoomChecker {
+    struct FilledDisk {
+        let filler: ClusterTask
+        /// The filler's own files.
+        let files: DiskAmount
+        let missing: DiskAmount
+        let hasNewImage: Bool
+        let order: UpdateOrder
+
+        var isCorrectable: Bool { files.bytes > missing.bytes && order == .stopFirst && hasNewImage }
+    }
+
+    /// Checks a stop while the filler still runs.
+    static func checkStop(of task: TaskID, on disk: FilledDisk) throws(Violation) {
+        if task == disk.filler.id, disk.isCorrectable { return }
+        throw .safety("task \(task) is stopped on a full disk, although its successor cannot start")
+    }
+
+    static func checkEnd(on disk: FilledDisk, _ tables: ClusterTables, _ coverage: CoverageCounter) throws(Violation) {
+        guard disk.isCorrectable else { return coverage.note(.fullDiskKeptOldTasks) }
+        let update = tables.services[disk.filler.serviceID]?.update
+        guard update?.state == .completed else {
+            throw .liveness("the update that frees a full disk does not go through: \(update?.message ?? "")")
+        }
+        coverage.note(.fullDiskFreedByUpdate)
     }
 }

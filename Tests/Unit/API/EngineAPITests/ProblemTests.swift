@@ -89,6 +89,33 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
     }
 
+    @Test func `A full disk names its users, and the commands that free their room`() throws {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        var condition = NodeCondition(kind: .disk, measured: "full")
+        condition.diskUsers = [
+            DiskUser(task: scene.tasks[0].id, bytes: 300 << 20, inodes: 9),
+            DiskUser(task: TaskID(value: 7), bytes: 200 << 20, inodes: 9),
+            DiskUser(aside: "data-aside-1", bytes: 100 << 20, inodes: 9),
+            DiskUser(aside: "/srv/data.before-1", bytes: 50 << 20, inodes: 9),
+        ]
+        scene.nodes[1].description?.conditions = [condition]
+        let problem = try #require(scene.list(at: 5).first)
+        #expect(
+            problem.Details == [
+                "full", "300 MiB are files and logs of web.1, outside of its volumes and binds",
+                "100 MiB are kept aside in the volume data-aside-1", "50 MiB are kept aside in /srv/data.before-1",
+            ])
+        #expect(
+            problem.Remedies.map(\.Command) == [
+                "swarmctl service update --force web", "swarmctl volume rm data-aside-1", "rm -r /srv/data.before-1",
+                "swarmctl system df",
+            ])
+        scene.service.spec.update.order = .startFirst
+        let first = scene.list(at: 5).first?.Remedies.first?.Command
+        #expect(first == "swarmctl service update --force --update-order stop-first web")
+    }
+
     @Test(arguments: [("https", true, true), ("https", false, false), ("http", true, false)])
     func `A silent route names its protocol`(word: String, isSilent: Bool, isNamed: Bool) throws {
         var scene = ProblemScene()

@@ -17,6 +17,31 @@ import Testing
         try test.apply([.create(.network(Network(id: Self.network, spec: NetworkSpec(name: "net"))))])
     }
 
+    @Test(arguments: [1, 0] as [UInt64])
+    func theReplicaThatFillsADiskIsUpdatedFirstAndAlone(parallelism: UInt64) throws {
+        var world = try World(nodes: 1)
+        let web = try world.service(mode: .replicated(3)) { $0.update.parallelism = parallelism }
+        func pass() throws {
+            world.wait(.seconds(1))
+            try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling)
+            try world.playAgents()
+        }
+        func updated() -> [UInt64] { world.active(web).filter { $0.spec.container.image == "v2" }.map(\.slot).sorted() }
+        for _ in 0..<3 { try pass() }
+        let node = try #require(world.tables.nodes[world.nodeIDs[0]])
+        let filler = try #require(world.active(web).first { $0.slot == 2 })
+        var condition = NodeCondition(kind: .disk)
+        condition.diskUsers = [DiskUser(task: filler.id, bytes: 1 << 30, inodes: 1)]
+        var description = node.description
+        description?.conditions = [condition]
+        try world.apply([.observeNode(node.id, node.status, description)])
+        try world.update(web) { $0.task.container.image = "v2" }
+        try pass()
+        #expect(updated() == [2])
+        for _ in 0..<20 { try pass() }
+        #expect(updated() == [1, 2, 3])
+    }
+
     private mutating func report(_ kinds: [NodeCondition.Kind], on indexes: Int..., isRecovering: Bool = false) throws {
         for index in indexes {
             let node = try test.node(index)

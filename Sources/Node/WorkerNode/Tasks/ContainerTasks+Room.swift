@@ -1,0 +1,98 @@
+public import AgentCore
+public import ClusterModel
+import ContainerFiles
+import ContainerRuntime
+import Glibc
+public import LinuxSystem
+import Logging
+import Primitives
+
+extension DiskRoom {
+    public var free: DiskAmount { DiskAmount(bytes: freeBytes, inodes: freeInodes) }
+    public var total: DiskAmount { DiskAmount(bytes: totalBytes, inodes: totalInodes) }
+}
+
+/// Finds and frees what fills the disk. Nothing is measured while the disk has room.
+extension ContainerTasks {
+    /// The room that the containers' disk lacks for a new one; nil if it has enough.
+    var missingRoom: DiskAmount? {
+        guard let room = try? DiskRoom(at: runtime.folder) else { return nil }
+        let missing = DiskAmount.missing(free: room.free, total: room.total)
+        return missing.isZero ? nil : missing
+    }
+
+    /// The writable layers and logs of the other tasks in the slot.
+    func ownFiles(inSlotOf task: ClusterTask, where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID: DiskAmount] {
+        var found: [TaskID: DiskAmount] = [:]
+        for other in records.all
+        where other.task.serviceID == task.serviceID && other.task.slot == task.slot && isWanted(other) {
+            let path = folder(of: other.task.id)
+            found[other.task.id] = try? await OwnThread.run("task-size") { try Self.allocation(of: path) }
+        }
+        return found
+    }
+
+    /// On a full disk, removes the containers of the slot's ended tasks if that makes room, and waits for the deletion.
+    func makeRoom(for id: TaskID) async {
+        guard let missing = missingRoom, let task = records[id]?.task else { return }
+        let ended = await ownFiles(inSlotOf: task) { $0.phase == .ended || $0.phase == .removing }
+        for (former, files) in ended where files.exceeds(missing) {
+            do {
+                try await removeContainer(of: former)
+                log.info("the container of ended task \(former) was removed: the disk is full")
+            } catch { log.warning("cannot remove the container of ended task \(former) from the full disk: \(error)") }
+        }
+        // The collector may have begun a deletion too.
+        let (ids, deadline) = (ended.keys.map(Self.containerID), Clock.now + WorkerLimits.discardTimeout)
+        while ids.contains(where: runtime.isDeleting), Clock.now < deadline {
+            do { try await Clock.sleep(for: WorkerLimits.diskPoll) } catch { return }
+        }
+    }
+
+    /// Measures the running tasks' own files, and the data that is kept aside, on the file system of a folder.
+    public func diskUsers(besides place: String) async -> [DiskUser] {
+        let found = try? await OwnThread.run("disk-users") { [self] () -> [DiskUser] in
+            let device = FileIdentity(path: place)?.device
+            func isHere(_ path: String) -> Bool { FileIdentity(cached: path)?.device == device }
+            var users: [DiskUser] = []
+            func add(_ path: String, task: TaskID? = nil, aside: String = "") {
+                guard isHere(path), let size = try? Self.allocation(of: path) else { return }
+                users.append(DiskUser(task: task, aside: aside, bytes: size.bytes, inodes: size.inodes))
+            }
+            var binds: Set<String> = []
+            for record in records.all {
+                if record.isRunning { add(folder(of: record.task.id), task: record.task.id) }
+                for mount in asOnThisNode(record.task).spec.container.mounts {
+                    if case .bind(let path, _, _) = mount.source { binds.insert(path.plainPath) }
+                }
+            }
+            for name in (try? volumes.folders.names()) ?? []
+            where (try? volumes.folders.find(name))?.definition.labels[VolumeFolders.asideLabel] != nil {
+                add(volumes.folders.data(name), aside: name)
+            }
+            for path in binds.sorted() {
+                let parent = path.pathNames.dropLast().map { "/\($0)" }.joined()
+                guard isHere(parent + "/"), let names = try? File.names(in: parent + "/") else { continue }
+                for other in names.map({ "\(parent)/\($0)" }) where FolderRestore.isAside(other, of: path) {
+                    add(other, aside: other)
+                }
+            }
+            return users
+        }
+        return found ?? []
+    }
+
+    /// The blocks and inodes of a file or a tree. A missing one has none.
+    private static func allocation(of path: String) throws -> DiskAmount {
+        var status = stat()
+        guard lstat(path, &status) == 0 else { return DiskAmount() }
+        var total = DiskAmount()
+        func count(_ status: stat) {
+            total.bytes += UInt64(clamping: status.st_blocks) * 512
+            total.inodes += 1
+        }
+        count(status)
+        if status.st_mode & S_IFMT == S_IFDIR { try TreeSize.visit(below: path, count) }
+        return total
+    }
+}
