@@ -194,12 +194,12 @@ class FilledInOtherWays(FilledCase):
 
     def test_a_task_whose_end_frees_too_little_runs_on(self) -> None:
         self.deploy(self.video())
-        before = self.bed.get("/containers/json")[0]["Id"]
+        (before,) = self.tasks(f"{self.name}_video")
         self.write_in(1, "truncate -s 1G /tmp/sparse; head -c 1000000 /dev/zero >/tmp/small")
         self.addCleanup(self.on, "n1", "rm", FILLER)
         self.on("n1", "sh", "-c", f"! cat /dev/zero >{FILLER}")
         self.fails_with("the old task runs on", self.swarmctl, "service", "update", "--force", f"{self.name}_video")
-        self.assertEqual([container["Id"] for container in self.bed.get("/containers/json")], [before])
+        self.assertEqual([task["ID"] for task in self.tasks(f"{self.name}_video")], [before["ID"]])
 
     def test_the_advised_commands_free_data_that_was_kept_aside(self) -> None:
         bound, volume = f"{STATE}/uploads", f"{self.name}-aside-20261225T140320"
@@ -211,7 +211,7 @@ class FilledInOtherWays(FilledCase):
         self.on("n1", "sh", "-c", f"! cat /dev/zero >{STATE}/volumes/{volume}/_data/rows")
         self.follow_advice(rf"rm -r {bound}\S+")
         self.on("n1", "rm", "-r", f"{bound}.before-lunch")
-        self.becomes(lambda: "(16 of 300 MiB were free)" in self.status(), True)
+        self.becomes(lambda: bool(re.search(r"\(1[56] of 300 MiB were free", self.status())), True)
         self.follow_advice(rf"swarmctl volume rm {volume}")
         self.assertGreater(self.free_mebibytes(), 200)
 

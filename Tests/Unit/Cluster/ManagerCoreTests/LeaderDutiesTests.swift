@@ -183,6 +183,19 @@ import Testing
         #expect(tables.nodes[node]?.conditions == [])
     }
 
+    @Test(arguments: [StoredFeature.nodeCondition, .diskUser])
+    mutating func aDisksUsersAreStoredOnlyIfEveryNodeReadsThem(newest: StoredFeature) throws {
+        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: newest.since.description)
+        var condition = NodeCondition(kind: .disk)
+        condition.diskUsers = [DiskUser(aside: "data", bytes: 1, inodes: 1)]
+        _ = register(node, told)
+        _ = register(NodeID(value: 6), told)
+        _ = try store()
+        _ = duties.onConditions(SessionID(value: 1), [condition], tables, wallClock: .zero)
+        _ = try store()
+        #expect(tables.nodes[node]?.conditions.map(\.diskUsers.count) == [newest == .diskUser ? 1 : 0])
+    }
+
     /// Older managers would drop the port, and their state would diverge.
     @Test mutating func aNodesPortIsStoredOnceEveryNodeReadsIt() throws {
         let version = StoredFeature.agentPort.since.description
