@@ -217,6 +217,23 @@ class FilledInOtherWays(FilledCase):
 
 
 @slow
+class SuspendedByATask(SmallDiskCase):
+    def test_the_advised_command_lets_the_manager_resume(self) -> None:
+        self.swarmctl("service", "create", "--name", self.name, "--no-resolve-image", IMAGE, "sleep", "9999")
+        self.swarmctl("exec", f"{self.name}.1", "sh", "-c", "! cat /dev/zero >/tmp/transcode")
+        self.exhaust()
+
+        def advice() -> list[str]:
+            return re.findall(r"swarmctl (rm --force \S+)", self.swarmctl("status", must_succeed=False).stdout)
+
+        self.becomes(lambda: len(advice()), 1)
+        self.swarmctl(*advice()[0].split())
+        self.expect_resumed()
+        self.swarmctl("service", "rm", self.name)
+        self.becomes(lambda: self.running("n1"), self.before["n1"])
+
+
+@slow
 class SoleManagerFullOfImages(SmallDiskCase):
     def test_a_prune_takes_the_clusters_unneeded_images_and_spares_the_history(self) -> None:
         sizes = {"app:1": 15 << 20, "app:2": 1000, "app:3": 1000, "app:4": 1000}

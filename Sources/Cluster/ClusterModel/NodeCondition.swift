@@ -79,23 +79,23 @@ public struct DiskUser: Hashable, Sendable {
     public static let limit = 5
 
     public var task: TaskID?
-    /// Without a task: the name of an aside volume, or the absolute path of a bind's former files.
-    public var aside: String
+    /// The name of the task or of an aside volume, or the absolute path of a bind's former files.
+    public var name: String
     /// Allocated bytes, so the holes of sparse files do not count.
     public var bytes: UInt64
     public var inodes: UInt64
 
-    public init(task: TaskID? = nil, aside: String = "", bytes: UInt64, inodes: UInt64) {
-        (self.task, self.aside, self.bytes, self.inodes) = (task, aside, bytes, inodes)
+    public init(task: TaskID? = nil, name: String, bytes: UInt64, inodes: UInt64) {
+        (self.task, self.name, self.bytes, self.inodes) = (task, name, bytes, inodes)
     }
 }
 
 extension DiskUser: StructMessage {
-    public static let blank = DiskUser(bytes: 0, inodes: 0)
+    public static let blank = DiskUser(name: "", bytes: 0, inodes: 0)
 
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "task", &task)
-        try coder.field(2, "aside", &aside)
+        try coder.field(2, "name", &name)
         try coder.field(3, "bytes", &bytes)
         try coder.field(4, "inodes", &inodes)
     }

@@ -45,7 +45,7 @@ extension EngineAPI {
                 membership.state == .locked || membership.state == .error && isManager
             else { throw refusal }
             var outage: Problem.Outage = membership.state == .locked ? .locked : .failed(membership.error)
-            if membership.isSuspended { outage = .suspended(membership.error) }
+            if membership.isSuspended { outage = .suspended(membership.error, membership.conditions) }
             return Docker.ProblemList(only: .unavailability(outage, of: membership.nodeID, name: membership.address))
         }
         let tables: ClusterTables

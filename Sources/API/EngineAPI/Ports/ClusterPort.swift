@@ -119,6 +119,8 @@ public struct SwarmMembership: Sendable {
     /// The node's certificate has expired.
     public var isExpired = false
     public var isDiskFull = false
+    /// The node's own measurements, which it has also without managers.
+    public var conditions: [NodeCondition] = []
     /// The node's manager has stopped until the disk has room for its log.
     public var isSuspended = false
     /// Problems that become errors unless the operator acts.

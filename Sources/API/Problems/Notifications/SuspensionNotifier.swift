@@ -57,7 +57,7 @@ package struct SuspensionNotifier: Sendable {
             }
             cluster = lastTables()?.cluster ?? cluster
             try watch.adopt(cluster.notifications.receivers)
-            var problem = Problem.unavailability(.suspended(membership.suspension ?? ""), of: node, name: name)
+            var problem = Problem.unavailability(.suspended(membership.suspension ?? "", []), of: node, name: name)
             problem.summary = "Manager \(name) is suspended until its disk has room, and reaches no leader"
             watch.survey(
                 membership.suspension != nil ? Docker.ClusterProblem(problem, isWhole: false) : nil,

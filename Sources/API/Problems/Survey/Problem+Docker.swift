@@ -19,7 +19,8 @@ extension Problem {
     package enum Outage: Sendable {
         case locked
         case failed(String)
-        case suspended(String)
+        /// The reason, and the conditions that the node has measured.
+        case suspended(String, [NodeCondition])
     }
 
     package static func unavailability(_ outage: Outage, of node: NodeID?, name: String) -> Problem {
@@ -31,9 +32,12 @@ extension Problem {
         case .failed(let error):
             (problem.summary, problem.details) = ("This manager does not work", [.open(error)])
             problem.remedies = [Docker.Remedy("Read its log", "journalctl", "-u", "swarmd")]
-        case .suspended(let error):
+        case .suspended(let error, let conditions):
             (problem.summary, problem.details) = ("This manager is suspended until its disk has room", [.open(error)])
-            problem.remedies = [Docker.Remedy("Make room on it", "swarmctl", "system", "prune")]
+            for condition in conditions {
+                for user in condition.diskUsers { problem.add(user, shortOf: condition.kind, service: nil) }
+            }
+            problem.remedies.append(Docker.Remedy("Remove unused containers and images", "swarmctl", "system", "prune"))
         }
         return problem
     }

@@ -91,40 +91,17 @@ extension ProblemSurvey {
             .condition(condition.kind), isFailure ? .failure : .warning, of: .node(node.id), name: name,
             "Node \(name) \(state)", since: condition.since)
         problem.details = [.open(condition.measured)]
-        for user in condition.diskUsers { add(user, countingFiles: condition.kind == .inodes, to: &problem) }
+        for user in condition.diskUsers {
+            let task = user.task.flatMap { tables.tasks[$0] }
+            if user.task != nil, task?.status.state.isTerminal != false { continue }
+            problem.add(user, shortOf: condition.kind, service: task.flatMap { tables.services[$0.serviceID] })
+        }
         if problem.remedies.isEmpty {
             problem.remedies = remedies(for: condition.kind, of: node, name)
         } else {
             problem.remedies.append(Docker.Remedy("On \(name), see what else uses the disk", "swarmctl", "system", "df"))
         }
         return problem
-    }
-
-    /// Names a user of the node's disk, and the command that frees its share.
-    private func add(_ user: DiskUser, countingFiles: Bool, to problem: inout Problem) {
-        let amount = countingFiles ? "\(user.inodes) inodes" : "\(user.bytes >> 20) MiB"
-        guard let id = user.task else {
-            let (isPath, purpose) = (user.aside.hasPrefix("/"), "If that data is not needed, on \(problem.name)")
-            problem.details.append(.open("\(amount) are kept aside in \(isPath ? "" : "the volume ")\(user.aside)"))
-            return problem.remedies.append(
-                isPath
-                    ? Docker.Remedy(purpose, "rm", "-r", user.aside)
-                    : Docker.Remedy(purpose, "swarmctl", "volume", "rm", user.aside))
-        }
-        guard let task = tables.tasks[id], !task.status.state.isTerminal, let service = tables.services[task.serviceID]
-        else { return }
-        let name = service.spec.name
-        problem.details.append(
-            .open("\(amount) are files and logs of \(name).\(task.shownSlot), outside of its volumes and binds"))
-        let purpose = "Replace the tasks of \(name), which discards these files"
-        var remedy = Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", name)
-        if service.spec.mode.isJob {
-            remedy = Docker.Remedy("On \(problem.name), end that run", "swarmctl", "rm", "--force", "\(id)")
-        } else if service.spec.update.order == .startFirst {
-            remedy = Docker.Remedy(
-                purpose, "swarmctl", "service", "update", "--force", "--update-order", "stop-first", name)
-        }
-        if !problem.remedies.contains(remedy) { problem.remedies.append(remedy) }
     }
 
     private func remedies(for kind: NodeCondition.Kind, of node: Node, _ name: String) -> [Docker.Remedy] {
@@ -156,6 +133,37 @@ extension ProblemSurvey {
             ]
         default: return [Docker.Remedy("On \(name), read the log", "journalctl", "-u", "swarmd")]
         }
+    }
+}
+
+extension Problem {
+    /// Names a user of the disk of this problem's node, and the command that frees its share.
+    ///
+    /// - Parameter service: the service of the user's task; nil if no service can be updated.
+    mutating func add(_ user: DiskUser, shortOf kind: NodeCondition.Kind, service: Service?) {
+        let amount = kind == .inodes ? "\(user.inodes) inodes" : "\(user.bytes >> 20) MiB"
+        let (isPath, unneeded) = (user.name.hasPrefix("/"), "If that data is not needed, on \(name)")
+        let text =
+            user.task != nil
+            ? "\(amount) are files and logs of \(user.name), outside of its volumes and binds"
+            : "\(amount) are kept aside in \(isPath ? "" : "the volume ")\(user.name)"
+        let remedy: Docker.Remedy
+        if let spec = service?.spec, !spec.mode.isJob {
+            let purpose = "Replace the tasks of \(spec.name), which discards these files"
+            remedy =
+                spec.update.order == .stopFirst
+                ? Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", spec.name)
+                : Docker.Remedy(
+                    purpose, "swarmctl", "service", "update", "--force", "--update-order", "stop-first", spec.name)
+        } else if user.task != nil {
+            remedy = Docker.Remedy("On \(name), end it and discard these files", "swarmctl", "rm", "--force", user.name)
+        } else if isPath {
+            remedy = Docker.Remedy(unneeded, "rm", "-r", user.name)
+        } else {
+            remedy = Docker.Remedy(unneeded, "swarmctl", "volume", "rm", user.name)
+        }
+        if !details.contains(.open(text)) { details.append(.open(text)) }
+        if !remedies.contains(remedy) { remedies.append(remedy) }
     }
 }
 

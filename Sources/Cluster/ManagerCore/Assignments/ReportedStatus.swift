@@ -57,7 +57,7 @@ extension [NodeCondition] {
             condition.isRecovering = $0.isRecovering
             // A path that is cut would name other files.
             condition.diskUsers = $0.diskUsers.prefix(DiskUser.limit).filter {
-                $0.aside.utf8.count <= AssignmentLimits.statusTextBytes
+                $0.name.utf8.count <= AssignmentLimits.statusTextBytes
             }
             return condition
         }

@@ -37,7 +37,8 @@ struct ClusterAdapter: ClusterPort {
         let fullDisk = runtime.keeper.disk.warning
         membership.isDiskFull = fullDisk != nil
         membership.warnings = [runtime.credentials.current.rootWarning(at: Clock.wallTime), fullDisk].compactMap { $0 }
-        let faults = runtime.conditions.ownFaults.filter { fullDisk == nil || $0.kind != .disk && $0.kind != .inodes }
+        membership.conditions = runtime.conditions.ownFaults
+        let faults = membership.conditions.filter { fullDisk == nil || $0.kind != .disk && $0.kind != .inodes }
         membership.warnings += faults.map(\.warning)
         if failure == nil { membership.warnings += ClusterAdapter.outages(runtime) }
         return membership

@@ -55,26 +55,26 @@ extension ContainerTasks {
             let device = FileIdentity(path: place)?.device
             func isHere(_ path: String) -> Bool { FileIdentity(cached: path)?.device == device }
             var users: [DiskUser] = []
-            func add(_ path: String, task: TaskID? = nil, aside: String = "") {
+            func add(_ path: String, task: TaskID? = nil, name: String) {
                 guard isHere(path), let size = try? Self.allocation(of: path) else { return }
-                users.append(DiskUser(task: task, aside: aside, bytes: size.bytes, inodes: size.inodes))
+                users.append(DiskUser(task: task, name: name, bytes: size.bytes, inodes: size.inodes))
             }
             var binds: Set<String> = []
             for record in records.all {
-                if record.isRunning { add(folder(of: record.task.id), task: record.task.id) }
+                if record.isRunning { add(folder(of: record.task.id), task: record.task.id, name: record.task.name) }
                 for mount in asOnThisNode(record.task).spec.container.mounts {
                     if case .bind(let path, _, _) = mount.source { binds.insert(path.plainPath) }
                 }
             }
             for name in (try? volumes.folders.names()) ?? []
             where (try? volumes.folders.find(name))?.definition.labels[VolumeFolders.asideLabel] != nil {
-                add(volumes.folders.data(name), aside: name)
+                add(volumes.folders.data(name), name: name)
             }
             for path in binds.sorted() {
                 let parent = path.pathNames.dropLast().map { "/\($0)" }.joined()
                 guard isHere(parent + "/"), let names = try? File.names(in: parent + "/") else { continue }
                 for other in names.map({ "\(parent)/\($0)" }) where FolderRestore.isAside(other, of: path) {
-                    add(other, aside: other)
+                    add(other, name: other)
                 }
             }
             return users

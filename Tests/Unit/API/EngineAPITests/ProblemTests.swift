@@ -94,16 +94,16 @@ private struct ProblemScene {
         scene.next(.running, at: 0)
         var condition = NodeCondition(kind: .disk, measured: "full")
         condition.diskUsers = [
-            DiskUser(task: scene.tasks[0].id, bytes: 300 << 20, inodes: 9),
-            DiskUser(task: TaskID(value: 7), bytes: 200 << 20, inodes: 9),
-            DiskUser(aside: "data-aside-1", bytes: 100 << 20, inodes: 9),
-            DiskUser(aside: "/srv/data.before-1", bytes: 50 << 20, inodes: 9),
+            DiskUser(task: scene.tasks[0].id, name: "web.1.a", bytes: 300 << 20, inodes: 9),
+            DiskUser(task: TaskID(value: 7), name: "gone.1.b", bytes: 200 << 20, inodes: 9),
+            DiskUser(name: "data-aside-1", bytes: 100 << 20, inodes: 9),
+            DiskUser(name: "/srv/data.before-1", bytes: 50 << 20, inodes: 9),
         ]
         scene.nodes[1].description?.conditions = [condition]
         let problem = try #require(scene.list(at: 5).first)
         #expect(
             problem.Details == [
-                "full", "300 MiB are files and logs of web.1, outside of its volumes and binds",
+                "full", "300 MiB are files and logs of web.1.a, outside of its volumes and binds",
                 "100 MiB are kept aside in the volume data-aside-1", "50 MiB are kept aside in /srv/data.before-1",
             ])
         #expect(
@@ -114,6 +114,8 @@ private struct ProblemScene {
         scene.service.spec.update.order = .startFirst
         let first = scene.list(at: 5).first?.Remedies.first?.Command
         #expect(first == "swarmctl service update --force --update-order stop-first web")
+        let suspended = Problem.unavailability(.suspended("full", [condition]), of: nil, name: "n2")
+        #expect(suspended.remedies.first?.Command == "swarmctl rm --force web.1.a")
     }
 
     @Test(arguments: [("https", true, true), ("https", false, false), ("http", true, false)])

@@ -187,7 +187,7 @@ import Testing
     mutating func aDisksUsersAreStoredOnlyIfEveryNodeReadsThem(newest: StoredFeature) throws {
         let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: newest.since.description)
         var condition = NodeCondition(kind: .disk)
-        condition.diskUsers = [DiskUser(aside: "data", bytes: 1, inodes: 1)]
+        condition.diskUsers = [DiskUser(name: "data", bytes: 1, inodes: 1)]
         _ = register(node, told)
         _ = register(NodeID(value: 6), told)
         _ = try store()

@@ -31,7 +31,7 @@ import Testing
         let node = try #require(world.tables.nodes[world.nodeIDs[0]])
         let filler = try #require(world.active(web).first { $0.slot == 2 })
         var condition = NodeCondition(kind: .disk)
-        condition.diskUsers = [DiskUser(task: filler.id, bytes: 1 << 30, inodes: 1)]
+        condition.diskUsers = [DiskUser(task: filler.id, name: filler.name, bytes: 1 << 30, inodes: 1)]
         var description = node.description
         description?.conditions = [condition]
         try world.apply([.observeNode(node.id, node.status, description)])

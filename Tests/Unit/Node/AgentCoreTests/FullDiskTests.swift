@@ -97,11 +97,11 @@ import Testing
         #expect(tracker.isDiskShort)
         var report = DiskReport(free: DiskAmount(), total: DiskAmount(bytes: 1000 << 20))
         let sizes: [UInt64] = [20, 1, 800]
-        report.users = sizes.map { DiskUser(aside: "\($0)", bytes: $0 << 20, inodes: 1) }
+        report.users = sizes.map { DiskUser(name: "\($0)", bytes: $0 << 20, inodes: 1) }
         tracker.diskReport = report
         let condition = tracker.conditions?.first
         #expect(condition?.measured == "/d is short of space (0 of 1000 MiB were free)")
-        #expect(condition?.diskUsers.map(\.aside) == ["800", "20"])
+        #expect(condition?.diskUsers.map(\.name) == ["800", "20"])
         #expect(report.isOutdated(byFree: DiskAmount(bytes: 79 << 20)))
         #expect(!report.isOutdated(byFree: DiskAmount(bytes: 4096)))
     }
