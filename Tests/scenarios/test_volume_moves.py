@@ -76,6 +76,16 @@ class VolumeMoves(MoveCase):
         self.assertEqual(self.in_data("n3", "md5sum file"), digest)
         self.assert_no_gap("n3", written)
 
+    def test_a_move_names_the_address_that_it_cannot_reach(self) -> None:
+        self.start_counter("n2")
+        rule = f"ip saddr {self.bed.address('n2')} tcp dport 2377 reject with tcp reset"
+        self.on("n3", "nft", f"table ip wall {{ chain input {{ type filter hook input priority -10; {rule}; }}; }}")
+        self.addCleanup(self.on, "n3", "nft", "delete table ip wall")
+        self.move("n3", "--detach")
+        listing = self.await_volume_list("its move to n3 waits: cannot copy")
+        self.swarmctl("volume", "move", "--cancel", self.data)
+        self.assertIn(f"it does not answer at {self.bed.address('n3')}:2377", listing)
+
     def test_a_task_that_cannot_start_on_the_target_keeps_running(self) -> None:
         self.start_counter("n2")
         self.on("n2", "mkdir", f"{STATE}/only-here")
