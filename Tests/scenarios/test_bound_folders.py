@@ -147,6 +147,39 @@ class CreatedFolders(DiskCase):
         self.becomes(lambda: self.places("app"), ["n2"])
 
 
+class OtherFolders(DiskCase):
+    budget_seconds = 60
+
+    def test_a_start_on_the_files_of_another_node_is_named(self) -> None:
+        def named() -> list[str]:
+            advice = self.bed.get("/swarm/problems").get("Advice", [])
+            return sorted(row["ID"] for row in advice if row["Kind"] == "other-folder")
+
+        for node in self.nodes:
+            self.on(node, "sh", "-c", f"cd {self.disk}; mkdir one two; touch one/log two/log file")
+        self.write("shared/log", "")
+        self.set("n1", "pause")
+        self.up(
+            one=service(f"{self.disk}/one:/d", script=COUNT),
+            two=service(f"{self.disk}/two:/d", script=COUNT, deploy={"replicas": 2}),
+            file=service(f"{self.disk}/file:/d/log", script=COUNT),
+            reader=service(f"{self.disk}/two:/d:ro"),
+            shared=service(f"{self.folder}/shared:/d", script=COUNT),
+        )
+        self.set("n1", "active")
+        self.assertEqual(named(), [])
+        self.assertIn(f"{self.name}_one ({self.disk}/one)", self.swarmctl("node", "drain", "n2").stderr)
+        keys = ("one", "two", "file", "reader", "shared")
+        self.becomes(lambda: [node for key in keys for node in self.places(key)], ["n1"] * 6)
+        ids = [f"other-folder/{self.name}_{key}{self.disk}/{key}" for key in ("file", "one", "two")]
+        self.becomes(named, ids)
+        self.set("n2", "active")
+        self.becomes(lambda: self.swarmctl("status", must_succeed=False).status, 0)
+        self.swarmctl("status", "--dismiss", ids[1])
+        notice = self.swarmctl("node", "drain", "n1").stderr
+        self.assertEqual([f"({self.disk}/{key})" in notice for key in ("one", "two")], [False, True])
+
+
 class DrainedFolders(DiskCase):
     budget_seconds = 60
 

@@ -76,11 +76,33 @@ class BoundFiles(FolderCase):
 
         query(own, "PRAGMA journal_mode=WAL")
         self.assertRegex(self.swarmctl("kit", "backup").stderr, "app.db .*without its newest commits")
+        plan = self.swarmctl("stack", "restore", "shop", "--dry-run")
+        self.assertRegex(plan.output, "app.db .*without its newest commits")
         self.lose_all()
         shutil.rmtree(self.project)
+        self.assertRegex(self.restore("--dry-run").output, "app.db .*without its newest commits")
         self.restore()
         self.assertEqual(self.count(own), counts[1])
         self.assertGreater(self.count(plain), 0)
+
+
+class WriteAheadLogs(FolderCase):
+    budget_seconds = 60
+
+    def test_a_file_that_is_bound_alone_is_named(self) -> None:
+        def named() -> list[str]:
+            advice = self.bed.get("/swarm/problems").get("Advice", [])
+            return [row["ID"].split("/")[1] for row in advice if row["ID"].endswith("/sqlite-wal")]
+
+        early, late = self.write("project/early.db", ""), self.write("project/late.db", "")
+        query(early, "PRAGMA journal_mode=WAL")
+        query(late, "CREATE TABLE rows (value)")
+        services = {key: writer("true", f"./{key}.db:/data/app.db") for key in ("early", "late")}
+        services["whole"] = writer("true", ".:/data", "./early.db:/data/early.db")
+        self.assertRegex(self.release(services), "shop_early .*/data/app.db is in WAL mode.*bind that folder")
+        self.assertEqual(named(), ["shop_early"])
+        query(late, "PRAGMA journal_mode=WAL")
+        self.becomes(named, ["shop_early", "shop_late"])
 
 
 @slow

@@ -101,8 +101,37 @@ class FolderChoices(FolderCase):
         disk = self.folder / "other/disk"
         self.on("n1", "mount", "--mkdir", "-t", "tmpfs", "tmpfs", disk)
         self.assertRegex(self.swarmctl("kit", "check").stderr, f"mounted inside.*{disk}")
+        self.assertIn("flawed-backup", self.kinds("Advice"))
+        self.assertRegex(self.swarmctl("stack", "restore", "shop", "--dry-run").output, f"mounted inside.*{disk}")
         self.swarmctl("kit", "exclude", disk)
         self.assertNotIn("mounted inside", self.swarmctl("kit", "check").stderr)
+        self.assertNotIn("flawed-backup", self.kinds("Advice"))
+
+        self.container("browser", "true", self.folder / "browser", f"{self.project}:/files")
+        self.assertRegex(self.swarmctl("kit", "check", must_succeed=False).stderr, "grows on n1 does not pause browser,")
+
+
+@slow
+class RestoredFolders(FolderCase):
+    budget_seconds = 120
+
+    def test_commands_take_relative_paths_and_name_the_next_step(self) -> None:
+        def folders() -> set[str]:
+            rows = json.loads(self.restic("snapshots", "--no-lock", "--json"))
+            return {tag for row in rows for tag in row["tags"] if tag.startswith("folder=")}
+
+        self.write("project/data/rows", "teapot")
+        self.release({"web": writer("echo >/state/file", "./data:/data", "/state")})
+        self.create()
+        plan = self.swarmctl("volume", "restore", "./project/data", "--as", "copy", "--dry-run")
+        self.assertIn("copy", plan.output)
+        self.assertEqual(len(folders()), 1)
+        self.swarmctl("stack", "restore", "shop")
+        self.swarmctl("kit", "backup")
+        self.assertEqual(len(folders()), 2)
+        self.assertIn("kept for `stack restore shop --undo 1`", [row["Note"] for row in self.check()])
+        self.lose_all()
+        self.fails_with("swarmctl restore --kit shop.kit --dry-run", self.swarmctl, "kit", "check", "shop.kit")
 
 
 @slow

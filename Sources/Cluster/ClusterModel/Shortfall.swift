@@ -22,6 +22,8 @@ public struct Shortfall: Hashable, Sendable {
         public static let innerMount = Kind(name: "inner-mount")
         /// A server outside of the tasks uses a running task's database.
         public static let secondServer = Kind(name: "second-server")
+        /// A running task has an ``SQLiteFile`` in WAL mode bound alone.
+        public static let writeAheadLog = Kind(name: "sqlite-wal")
     }
 
     static let maximumPerNode = 64
@@ -46,6 +48,7 @@ public struct Shortfall: Hashable, Sendable {
         case .userNamespace: "a user namespace"
         case .egressRules: "the edition's x-egress"
         case .innerMount: "a file system inside its bind"
+        case .writeAheadLog: "a lasting place for SQLite's newest commits"
         default: kind.name
         }
     }
@@ -59,7 +62,7 @@ public struct Shortfall: Hashable, Sendable {
         case .userNamespace:
             [.preferred, .auto].contains(task.container.userNamespace) && task.userNamespaceObstacle == nil
         case .egressRules: task.hasOptionalEgress
-        case .innerMount: true
+        case .innerMount, .writeAheadLog: true
         default: false
         }
     }

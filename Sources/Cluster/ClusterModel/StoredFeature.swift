@@ -121,6 +121,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case doorPort
     case backendTLS
     case imageProbation
+    /// ``BoundFolder/cameFrom`` and ``BoundFolder/isSuperseded``.
+    case folderSwitch
     /// ``ContainerSpec/startSteps`` and ``ServiceProcedure/appliesStartSteps``.
     case startStep
     /// ``KitDump``, which an older leader would not run.
@@ -145,6 +147,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .startStep, .kitDump, .joinedWriter: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
+        case .folderSwitch: EngineVersion(0, 9, 0)
         case .finding: EngineVersion(0, 8, 0)
         case .diskUser: EngineVersion(0, 9, 0)
         case .kitScope, .imageUpdate, .messageChannel, .dnsProvider, .doorPort, .backendTLS: EngineVersion(0, 8, 0)
@@ -235,6 +238,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .boundFolder: "the record of a bind"
         case .deployment: "the record of a deployment"
         case .recoveryKit: "a recovery kit"
+        case .folderSwitch: "the record of a move to another node's folder"
         case .kitScope: "the choice of folders for a recovery kit"
         case .imageUpdate: "the check or automatic update of images"
         case .imageProbation: "the probation of an updated image"

@@ -17,6 +17,7 @@ public struct SnapshotTags: Hashable, Sendable {
     private static let momentPrefix = "moment="
     private static let companionPrefix = "with="
     private static let incarnationPrefix = "incarnation="
+    private static let folderPrefix = "folder="
 
     public var volume: String
     /// Keep rules remove only such snapshots.
@@ -41,6 +42,8 @@ public struct SnapshotTags: Hashable, Sendable {
     public var companions: [String] = []
     /// See `Cluster.incarnation`; missing before version 0.7.0.
     public var incarnation: String?
+    /// Tells a bound folder from earlier ones of its path; missing before version 0.9.0.
+    public var folder: String?
     public var isOfKit = false
 
     public init(
@@ -75,6 +78,7 @@ public struct SnapshotTags: Hashable, Sendable {
         sequence = value(Self.sequencePrefix).flatMap { UInt64($0) }
         moment = value(Self.momentPrefix)
         incarnation = value(Self.incarnationPrefix)
+        folder = value(Self.folderPrefix)
         isOfKit = tags.contains(Self.ofKit)
         companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map {
             Self.unescaped(String($0.dropFirst(Self.companionPrefix.count)))
@@ -110,6 +114,7 @@ public struct SnapshotTags: Hashable, Sendable {
         if let moment { texts.append(Self.momentPrefix + moment) }
         texts += companions.map { Self.companionPrefix + Self.escaped($0) }
         if let incarnation { texts.append(Self.incarnationPrefix + incarnation) }
+        if let folder { texts.append(Self.folderPrefix + folder) }
         if isOfKit { texts.append(Self.ofKit) }
         if !labels.isEmpty, let bytes = try? DockerJSON.encode(labels), bytes.count <= ResticLimits.labelBytes {
             texts.append(Self.labelsPrefix + DockerJSON.base64(bytes))

@@ -4,6 +4,9 @@ import Primitives
 /// Decides which snapshots a volume's keep rules remove. restic's own rules would count snapshots from the future
 /// as the newest.
 struct Retention {
+    /// The number of earlier folders of one path that keep a backup. Some programs replace their folder every day.
+    static let formerFolders = 10
+
     var rules: [BackupPolicy.KeepRule]
     var volume: String
     var host: String
@@ -30,6 +33,10 @@ struct Retention {
         // The newest backup stays whatever the clock said, and so does the last one from before the volume was emptied.
         let ordered = counted.sorted { ($0.tags.sequence ?? 0, $0.time) < ($1.tags.sequence ?? 0, $1.time) }
         var kept = Set([ordered.last, ordered.last { $0.tags.bytes != 0 }].compactMap { $0?.id })
+        // So does the last one with files of each folder that was deleted and created anew.
+        var folders: Set<String?> = []
+        let lastOfEach = ordered.reversed().filter { $0.tags.bytes != 0 && folders.insert($0.tags.folder).inserted }
+        kept.formUnion(lastOfEach.prefix(Self.formerFolders + 1).map(\.id))
         for rule in rules { kept.formUnion(Self.kept(of: counted.map { ($0.id, $0.time) }, rule.count, rule.period)) }
         return (counted.filter { !kept.contains($0.id) } + listing.discarded.filter(isOwn)).map(\.id)
             + listing.spentMarkers

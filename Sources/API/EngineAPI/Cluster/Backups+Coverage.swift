@@ -67,8 +67,8 @@ extension BackupRequests {
         let (scope, faults) = await surveyed()
         let places = await coveredPlaces(scope)
         var answer = Docker.Coverage()
-        answer.Items = places.map { Docker.Coverage.Item($0.data, on: $0.node) }
-        answer.Warnings = faults + tables.bindWarnings(places.map(\.data))
+        answer.Items = places.map { Docker.Coverage.Item($0.data, on: $0.node, tables) }
+        answer.Warnings = faults + tables.bindWarnings(places.map(\.data), scope)
         guard query.flag("size") else { return answer }
         let asked = Dictionary(grouping: places.filter { $0.data.cover == .kit }, by: \.node.id)
         let nodes = asked.keys.sorted().compactMap { tables.nodes[$0] }
@@ -123,9 +123,9 @@ extension BackupRequests {
         answer.Problems += faults
         let (scope, unlisted) = await surveyed()
         let places = await coveredPlaces(scope)
-        answer.Warnings += unlisted + tables.bindWarnings(places.map(\.data))
+        answer.Warnings += unlisted + tables.bindWarnings(places.map(\.data), scope)
         for (node, data) in places {
-            var (item, name) = (Docker.Coverage.Item(data, on: node), data.name)
+            var (item, name) = (Docker.Coverage.Item(data, on: node, tables), data.name)
             if case .inside(let outer) = data.cover { name = outer }
             let last = tables.lastBackup(on: node, among: byName[name] ?? [])
             item.SavedAt = last?.time.rfc3339
@@ -215,7 +215,7 @@ extension BackupRequests {
 }
 
 extension Docker.Coverage.Item {
-    fileprivate init(_ data: CoveredData, on node: ClusterModel.Node) {
+    fileprivate init(_ data: CoveredData, on node: ClusterModel.Node, _ tables: ClusterTables) {
         self.init(Kind: data.isFolder ? "folder" : "volume", Name: data.name)
         (self.Node, self.NodeID) = (node.hostname, node.id.description)
         (Services, IsCovered) = (data.users, true)
@@ -228,7 +228,12 @@ extension Docker.Coverage.Item {
             (SavedBy, SavedAt) = ("x-backup", node.description?.volumes?.named(data.name)?.backup?.savedAt?.rfc3339)
         case .inside(let outer): Note = "always backed up with \(outer)"
         case .sealed: (Kind, Note) = ("config", "saved with the state")
-        case .skipped(let reason): (Note, IsCovered) = (reason.rawValue, false)
+        case .skipped(let reason):
+            let restore = tables.cluster?.stackRestores.last { restore in
+                restore.phase == .done && restore.items.contains { $0.aside == data.name && $0.data.node == node.id }
+            }
+            let undo = restore.map { "kept for `stack restore \($0.stack) --undo \($0.number)`" }
+            (Note, IsCovered) = (undo ?? reason.rawValue, false)
         case .open(let gap): (Kind, Note, IsCovered) = (data.isFolder ? "bind" : "volume", gap.rawValue, false)
         }
     }

@@ -21,6 +21,18 @@ extension Advice {
         return [advice]
     }
 
+    static func flawedBackups(in tables: ClusterTables) -> [Advice] {
+        guard tables.cluster?.kit != nil, tables.cluster?.isDrill == false else { return [] }
+        let flaws = tables.nodes.sorted.flatMap { tables.backupFlaws(on: $0, tables.kitScope) }
+        return Dictionary(grouping: flaws, by: \.data.name).map { name, own in
+            var advice = Advice(kind: .flawedBackup, subject: name, summary: "The backups of \(name) may be incomplete")
+            advice.details = own.map { "\($0.text). \($0.remedy)" }
+            let stacks = Set(own.flatMap(\.stacks))
+            if stacks.count == 1 { advice.stack = stacks.first ?? nil }
+            return advice
+        }
+    }
+
     static func unsavedData(in tables: ClusterTables) -> [Advice] {
         Dictionary(grouping: tables.undecidedData(tables.kitScope), by: \.data.name).map { name, places in
             let nodes = places.map(\.node.hostname).sorted().joined(separator: ", ")

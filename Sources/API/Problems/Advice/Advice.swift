@@ -22,6 +22,8 @@ package struct Advice: Hashable, Sendable {
         case oneNode = "one-node"
         case crashedTask = "crashed-task"
         case leftFolder = "left-folder"
+        case otherFolder = "other-folder"
+        case flawedBackup = "flawed-backup"
         case openPort = "open-port"
         case memoryKill = "memory-kill"
         case redirectLoop = "redirect-loop"
@@ -58,6 +60,7 @@ package struct Advice: Hashable, Sendable {
             localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
             unsavedData(in: tables), noBackup(in: tables), newerImages(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
+            otherFolders(in: tables), flawedBackups(in: tables),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),

@@ -166,6 +166,8 @@ int clinux_write_back(int fd);
 int64_t clinux_file_system_type(int fd);
 /// statx(2): 1 if the file is the root of a mount, 0 if not, -1 with errno.
 int clinux_is_mount_root(int fd);
+/// statx(2): the birth time in nanoseconds since 1970, or 0 if the file system has none.
+int64_t clinux_birth_time(int fd);
 /// statx(2) with AT_STATX_DONT_SYNC.
 int clinux_cached_identity(const char *path, uint64_t *device, uint64_t *inode);
 int clinux_open_tree(int directory, const char *path, unsigned int flags);

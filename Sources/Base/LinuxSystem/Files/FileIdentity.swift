@@ -19,6 +19,14 @@ public struct FileIdentity: Hashable, Sendable {
         inode = UInt64(status.st_ino)
     }
 
+    /// A name that outlasts a reboot, and that a new file with a reused inode does not get: the birth time, or else the
+    /// inode.
+    public static func lasting(of descriptor: borrowing OwnedDescriptor) throws(Errno) -> String {
+        let birth = clinux_birth_time(descriptor.number)
+        if birth != 0 { return String(birth) }
+        return String(try FileIdentity(descriptor).inode)
+    }
+
     /// Like ``init(path:)``, but does not ask the server of a share, which may hang, for the file's attributes.
     public init?(cached path: String) {
         (device, inode) = (0, 0)

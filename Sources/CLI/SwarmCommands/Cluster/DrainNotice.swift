@@ -36,13 +36,22 @@ package enum DrainNotice {
             // An older daemon moves no volumes.
             moves = []
         }
-        return text(tasks, services, try await engine.servicesWithVolumes(), moves: moves)
+        var dismissed: Set<String> = []
+        // Without the list, the notice only names more folders.
+        if services.contains(where: { !$0.unheldFolders.isEmpty }),
+            let list = try? await engine.get(["swarm", "problems"], as: Docker.ProblemList.self)
+        {
+            dismissed = Set((list.Advice ?? []).filter(\.Dismissed).map(\.ID))
+        }
+        return text(tasks, services, try await engine.servicesWithVolumes(), moves: moves, dismissed: dismissed)
     }
 
-    /// - Parameter keepers: IDs of services with anonymous volumes.
+    /// - Parameters:
+    ///   - keepers: IDs of services with anonymous volumes.
+    ///   - dismissed: IDs of advice.
     package static func text(
         _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = [],
-        moves: [Docker.DrainMove] = []
+        moves: [Docker.DrainMove] = [], dismissed: Set<String> = []
     ) -> String? {
         let running = tasks.filter { $0.Status.State == "running" }.compactMap(\.ServiceID)
         let counts = Dictionary(running.map { ($0, UInt64(1)) }, uniquingKeysWith: +)
@@ -87,6 +96,19 @@ package enum DrainNotice {
             lines.append(
                 "stopped until the node takes tasks again, unless another node has their folders: \(names(bound))")
         }
+        let leaving = services.filter { counts[$0.ID] != nil && !staying.map(\.ID).contains($0.ID) }
+        let folders = leaving.compactMap { service -> String? in
+            let name = names([service])
+            let paths = service.unheldFolders.filter {
+                !dismissed.contains("other-folder/" + BoundFolder.adviceSubject(service: name, path: $0))
+            }
+            return paths.isEmpty ? nil : "\(name) (\(paths.joined(separator: ", ")))"
+        }
+        if !folders.isEmpty {
+            lines.append(
+                "a drain copies no bound files, so these may start on another node's older ones of the same path: "
+                    + "\(folders.sorted().joined(separator: ", ")). `swarmctl status` then names each such start")
+        }
         if !staying.isEmpty {
             lines.append(
                 "stopped until the node takes tasks again, since they stay with their volumes: \(names(staying)) "
@@ -101,14 +123,28 @@ package enum DrainNotice {
 }
 
 extension Docker.Service {
+    /// The binds that may have data, unless the service has opted out of staying with them.
+    private var dataBinds: [Docker.Mount] {
+        guard Spec.Mode?.Replicated != nil, Spec.Labels?[SlotHomes.label] != "false" else { return [] }
+        return (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter {
+            $0.mountType == "bind" && WrittenStore.mayHoldData($0.Source ?? "")
+        }
+    }
+
+    /// The sources of the writable binds, except for those of databases, which wait for an equal copy.
+    fileprivate var unheldFolders: [String] {
+        let written = dataBinds.filter {
+            $0.ReadOnly != true && $0.Source?.contains(".Node.") != true
+                && !ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: ($0.Target ?? "").plainPath)
+        }
+        return Set(written.compactMap { $0.Source?.plainPath }).sorted()
+    }
+
     fileprivate var mayStayWithFolder: Bool {
-        guard Spec.Mode?.Replicated != nil, Spec.Labels?[SlotHomes.label] != "false" else { return false }
-        let binds = (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter { $0.mountType == "bind" }
         let marked = (Spec.Labels?[ServiceSpec.createdBindsLabel] ?? "").split(separator: ":").map(String.init)
-        return binds.contains { bind in
+        return dataBinds.contains { bind in
             let target = (bind.Target ?? "").plainPath
-            return WrittenStore.mayHoldData(bind.Source ?? "")
-                && (marked.contains(target) || ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: target))
+            return marked.contains(target) || ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: target)
         }
     }
 }

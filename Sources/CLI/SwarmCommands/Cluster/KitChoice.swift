@@ -57,6 +57,11 @@ struct KitExclude: EngineCommand {
 }
 
 extension KitCoverage {
+    /// A folder's name in backups.
+    static func absolute(_ path: String) -> String {
+        (path.hasPrefix("/") ? path : FileManager.default.currentDirectoryPath + "/" + path).plainPath
+    }
+
     /// - Returns: the names. An argument that is no volume's name is a path, which may be relative.
     fileprivate static func choose(_ arguments: [String], _ verb: String, _ engine: EngineClient) async throws
         -> [String]
@@ -64,8 +69,7 @@ extension KitCoverage {
         let listed = try await engine.newer { try await engine.get(path, as: Docker.Coverage.self) }.Items.map(\.Name)
         let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
         let names = arguments.map { text -> String in
-            if listed.contains(text) || volumes.contains(text) { return text }
-            return (text.hasPrefix("/") ? text : FileManager.default.currentDirectoryPath + "/" + text).plainPath
+            listed.contains(text) || volumes.contains(text) ? text : absolute(text)
         }
         for name in names {
             _ = try await engine.newer { try await engine.send("POST", path + [verb], [("name", name)]) }

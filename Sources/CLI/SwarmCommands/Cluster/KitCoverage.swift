@@ -23,9 +23,20 @@ struct KitCheck: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let kit = try file.map { try KitFile(path: $0) }
-        let answer: Docker.Coverage = try await engine.newer {
-            try await engine.post(
-                KitCoverage.path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
+        let answer: Docker.Coverage
+        do {
+            answer = try await engine.newer {
+                try await engine.post(KitCoverage.path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
+            }
+        } catch var failure as CommandFailure where failure.httpStatus == 503 {
+            // The daemon advises `init`, after which the machine could no longer restore the kit.
+            if (try? await engine.get(["info"], as: Docker.Info.self))?.Swarm.LocalNodeState == "inactive" {
+                let command = Docker.Remedy("", "swarmctl", "restore", "--kit", file ?? "FILE", "--dry-run").Command
+                failure.message =
+                    "this machine is in no cluster, so it has no backups to check. To see what a kit would bring back "
+                    + "here, run `\(command)`"
+            }
+            throw failure
         }
         try KitCoverage.print(answer, columns: [("LAST BACKUP", "LastBackup")], output)
         kit?.warnOfLogins()

@@ -61,7 +61,8 @@ struct VolumeRestoreCommand: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Volume to restore: NAME or NODE/NAME") var volume: String
+    @Argument(help: "Volume to restore: NAME or NODE/NAME; or the path of a bound folder", transform: { reference($0) })
+    var volume: String
     @Option(
         help:
             "Last backup up to today, yesterday, '[DATE] [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)"
@@ -73,6 +74,11 @@ struct VolumeRestoreCommand: EngineCommand {
     @Flag(help: "Also restore the task's other volumes, from the same moment") var together = false
 
     private static let path = ["swarm", "backups", "restore"]
+
+    /// No volume or node has a name that begins like a path.
+    private static func reference(_ text: String) -> String {
+        ["", ".", ".."].contains(text.prefix { $0 != "/" }) && !text.isEmpty ? KitCoverage.absolute(text) : text
+    }
 
     func run(_ engine: EngineClient) async throws {
         if together, newName != nil { throw CommandFailure("--as names one volume, so it cannot go with --together") }

@@ -27,8 +27,15 @@ public struct BoundFolder: Hashable, Sendable {
     /// For a task that has come from another node: the folder's ``PathState/localID``, and the time of the move.
     public var localID: UInt64 = 0
     public var movedAt = Timestamp.zero
+    /// The hostname of the node whose folder a task has left for this one, unless both are known to be equal.
+    public var cameFrom = ""
+    /// The service has gone on with the same path on other nodes, so this copy is outdated.
+    public var isSuperseded = false
 
     public init() {}
+
+    /// The subject of the advice about ``cameFrom``. Its dismissal also silences the notice of a drain.
+    public static func adviceSubject(service: String, path: String) -> String { service + path }
 }
 
 extension BoundFolder: StructMessage {
@@ -45,7 +52,10 @@ extension BoundFolder: StructMessage {
         try coder.field(8, "left_on", &leftOn)
         try coder.field(9, "local_id", &localID)
         try coder.field(10, "moved_at", &movedAt)
+        try coder.field(11, "came_from", &cameFrom)
+        try coder.field(12, "is_superseded", &isSuperseded)
         coder.uses(.boundFolder, if: true)
+        coder.uses(.folderSwitch, if: !cameFrom.isEmpty || isSuperseded)
     }
 }
 

@@ -20,7 +20,8 @@ public struct PathState: Hashable, Sendable {
     public var depth: UInt32 = 0
     /// The number of leading names up to the last mount point.
     public var mountDepth: UInt32 = 0
-    /// A digest of an empty folder's inode and time. It is equal on nodes that share the folder.
+    /// A digest of the mtime, with a folder's inode or a file's size. It is equal on nodes that share the path. Nodes
+    /// before 0.9.0 state it only for an empty folder.
     public var stamp: UInt64 = 0
     /// A digest of the device and inode of a folder on a local file system; otherwise 0.
     public var localID: UInt64 = 0
@@ -32,6 +33,11 @@ public struct PathState: Hashable, Sendable {
     public static let placeholders: Set<String> = [".gitkeep", ".keep", ".gitignore"]
 
     public init(path: String, _ content: Content) { (self.path, self.content) = (path, content) }
+
+    /// Whether two nodes evidently show the same files. A local folder's mtime says nothing about the files inside it.
+    public func isSame(as other: PathState) -> Bool {
+        localID == other.localID && (localID != 0 || stamp != 0 && stamp == other.stamp)
+    }
 }
 
 extension PathState: StructMessage {

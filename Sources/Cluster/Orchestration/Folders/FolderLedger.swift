@@ -57,7 +57,7 @@ struct FolderLedger: Sendable {
         let wanted = PathNeed.all(of: spec.task.container, in: spec).filter(\.isRecorded)
         if wanted.isEmpty { return [] }
         var (units, known): ([[Change]], [StoredVolume]) = ([], records)
-        for task in lastStarted(among: tasks) {
+        for task in tasks.lastStarted {
             guard let node = task.nodeID else { continue }
             for need in PathNeed.all(of: task.spec.container, in: spec) where need.isRecorded {
                 var record = need.record(of: task, on: node, among: known, tables, id: VolumeID(using: &random))
@@ -70,7 +70,7 @@ struct FolderLedger: Sendable {
                 if isOutdated, !(need.isOfSlot && task.isRunning) { continue }
                 let leftOn = exchange(&folder.leftOn, with: "")
                 (folder.serviceID, folder.stack) = (service.id, spec.stack ?? "")
-                (folder.use, folder.since) = (.started, task.meta.createdAt)
+                (folder.use, folder.since, folder.isSuperseded) = (.started, task.meta.createdAt, false)
                 if known.contains(where: { $0.name == record.name && $0.folder?.isCreated == true }) {
                     folder.isCreated = true
                 }
@@ -90,6 +90,9 @@ struct FolderLedger: Sendable {
             }
         }
         guard units.isEmpty else { return units }
+        let superseded =
+            StoredFeature.refusal(of: [.folderSwitch], in: tables) == nil
+            ? tables.supersededFolders(of: service, among: records) : []
         return records.compactMap { record in
             guard var folder = record.folder, folder.tie != .released else { return nil }
             if let need = wanted.first(where: { $0.target == record.binding.target }) {
@@ -105,6 +108,10 @@ struct FolderLedger: Sendable {
                 sent.allSatisfy(\.hasEndedUnstarted)
             {
                 folder.use = .refused
+            }
+            if exchange(&folder.isSuperseded, with: superseded.contains(record.id)), !folder.isSuperseded {
+                let returned = tasks.lastStarted.filter { $0.nodeID == record.binding.node }
+                folder.since = returned.map(\.meta.createdAt).min() ?? folder.since
             }
             var next = record
             next.folder = folder
@@ -124,10 +131,12 @@ struct FolderLedger: Sendable {
             return tables.nodes[node]?.isAvailable == true && !tables.isRuledOut(node, by: spec.task.placement)
         }
     }
+}
 
+extension [ClusterTask] {
     /// For each slot the task that runs, or else the last one that may have run.
-    private func lastStarted(among tasks: [ClusterTask]) -> [ClusterTask] {
-        let started = tasks.filter {
+    var lastStarted: [ClusterTask] {
+        let started = filter {
             $0.status.state >= .starting && $0.status.container != nil && !$0.hasEndedUnstarted
         }
         return Dictionary(grouping: started) { TaskSlot(of: $0) }.sorted { $0.key < $1.key }

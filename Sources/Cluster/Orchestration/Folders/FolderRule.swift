@@ -231,6 +231,10 @@ struct FolderRule {
         if state.content == .filled, !sources.isEmpty, !sources.contains(where: { $0.binding.node == node }) {
             (folder.localID, folder.movedAt) = (state.localID, now)
         }
+        if let origin = origin(ofMoveOf: task, to: node) {
+            let isNamed = !folder.leftOn.isEmpty
+            folder.cameFrom = isNamed || showsSameFiles(node, as: origin.binding.node) ? "" : origin.hostname
+        }
         let relatives = same + nested.filter { $0.folder?.stack == folder.stack }
         let origins = sources + relatives.filter { $0.binding.node == node }
         folder.isCreated = creates || origins.contains { $0.folder?.isCreated == true }
@@ -252,7 +256,38 @@ struct FolderRule {
         return tables.nodes[last]?.hostname ?? own?.hostname ?? ""
     }
 
+    /// The record of the folder that the task's predecessor has written to, if that is on another node and may have files.
+    private func origin(ofMoveOf task: ClusterTask, to node: NodeID) -> StoredVolume? {
+        guard need.isWritten, spec.staysWithFolders, StoredFeature.refusal(of: [.folderSwitch], in: tables) == nil
+        else { return nil }
+        let used = same.filter {
+            isOwn($0) && $0.name == path(on: node) && $0.folder?.use == .started && $0.folder?.isSuperseded == false
+        }
+        let ofSlot = used.first { need.isOfSlot && $0.binding.slot > 0 }
+        // Replicas share their records, and their former tasks may be deleted.
+        let home = ofSlot?.binding.node ?? tables.placeOfBinds(of: task)
+        let last =
+            used.first { $0.binding.node == home ?? node }
+            ?? used.first { record in
+                !tables.activeTasks(of: task.serviceID).contains { $0.nodeID == record.binding.node }
+            }
+        guard let last, last.binding.node != node, [.filled, .unknown].contains(state(of: last).content) else {
+            return nil
+        }
+        return last
+    }
+
+    private func showsSameFiles(_ node: NodeID, as original: NodeID) -> Bool {
+        if state(on: node).isSame(as: state(on: original)) { return true }
+        guard let copy = inventory(on: node), let source = inventory(on: original) else { return false }
+        return copy.matches(source)
+    }
+
     // MARK: Copies
+
+    private func inventory(on node: NodeID) -> FolderInventory? {
+        inventories[node]?[PathState.inventoryPrefix + path(on: node)]?.inventory
+    }
 
     /// The questions for the inventories of the copies that these nodes have, and of their originals.
     func comparisons(among nodes: [NodeID]) -> [(node: NodeID, path: String)] {
@@ -292,19 +327,15 @@ struct FolderRule {
     private func verdict(onFilesOf node: NodeID) -> Verdict {
         guard let record = original(ofCopyOn: node), let folder = record.folder else { return .use }
         if isBeingLeft(record) { return self.wait(for: record) }
-        func inventory(_ node: NodeID) -> FolderInventory? {
-            inventories[node]?[PathState.inventoryPrefix + path(on: node)]?.inventory
-        }
         func wait(_ fault: FolderWait.CopyFault) -> Verdict {
             self.wait(for: record, .copy(on: tables.nodes[node]?.hostname ?? "", fault))
         }
-        guard let copy = inventory(node) else { return wait(.unread) }
+        guard let copy = inventory(on: node) else { return wait(.unread) }
         if state(of: record).content == .filled {
-            guard let original = inventory(record.binding.node) else { return wait(.unread) }
-            if copy.digest == original.digest, copy.timeSum == original.timeSum { return .use }
-            // A copy that has not kept the files' times has later ones.
-            if copy.digest == original.digest, copy.timeSum > original.timeSum, copy.writtenAt >= original.writtenAt {
-                return copy.isChanging && !isInUse(on: node) ? wait(.changing) : .use
+            guard let original = inventory(on: record.binding.node) else { return wait(.unread) }
+            if copy.matches(original) {
+                return copy.timeSum != original.timeSum && copy.isChanging && !isInUse(on: node)
+                    ? wait(.changing) : .use
             }
             // Constraints that exclude the original's node may lead to other files on purpose.
             if fits(record) || folder.isCreated, !isInUse(on: node) { return wait(.different) }
@@ -390,5 +421,13 @@ extension StoredVolume {
     public func hasLostDisk(by state: PathState) -> Bool {
         guard state.content != .unknown, let depth = folder?.mountDepth, depth > state.mountDepth else { return false }
         return state.content != .missing || depth != name.pathNames.count
+    }
+}
+
+extension FolderInventory {
+    /// A copy that has not kept the files' times has later ones.
+    fileprivate func matches(_ original: FolderInventory) -> Bool {
+        digest == original.digest
+            && (timeSum == original.timeSum || timeSum > original.timeSum && writtenAt >= original.writtenAt)
     }
 }

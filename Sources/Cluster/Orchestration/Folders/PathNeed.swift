@@ -18,6 +18,7 @@ struct PathNeed {
     var creation = Creation.never
     /// Whether the task may leave data there, so that the bind gets a record.
     var isRecorded = false
+    var isWritten = false
     /// Whether the folder holds its task even if the cluster has not created it.
     var isProtected = false
     /// Whether each slot has a record. Otherwise each node has one, with the slot 0.
@@ -70,25 +71,20 @@ extension PathNeed {
             return
         }
         if !createsSource, spec.createdBindTargets.contains(target) { creation = .once }
-        let holdsData = !mount.readOnly && (mount.dataPath != nil || path.contains("{{"))
+        isWritten = !mount.readOnly && (mount.dataPath != nil || path.contains("{{"))
         // The record of a command's folder is that of its service.
-        isRecorded = (holdsData || creation == .once) && container.labels[CommandLease.label] == nil
+        isRecorded = (isWritten || creation == .once) && container.labels[CommandLease.label] == nil
         guard case .replicated(let replicas) = spec.mode else { return }
         // A standby copy must take over whatever else the service binds.
         let isValued = container.hasDatabaseFiles(at: target) || spec.isSticky && spec.standbyInterval == nil
-        isProtected = holdsData && isValued && spec.staysWithFolders
+        isProtected = isWritten && isValued && spec.staysWithFolders
         isOfSlot = replicas <= 1 || isValued || path.contains(".Task.Slot")
     }
 }
 
 extension ServiceSpec {
     /// False if each node has folders of its own, or the user has opted out.
-    var staysWithFolders: Bool {
-        switch mode {
-        case .global, .globalJob: false
-        case .replicated, .replicatedJob: labels[SlotHomes.label] != "false"
-        }
-    }
+    var staysWithFolders: Bool { !mode.isOnEachNode && labels[SlotHomes.label] != "false" }
 }
 
 extension ClusterTables {

@@ -175,7 +175,8 @@ extension ClusterTables {
             body(&data)
             all[name] = data
         }
-        for record in storedVolumes(where: { $0.binding.node == node.id && $0.folder?.use == .started }) {
+        for record in storedVolumes(where: { $0.binding.node == node.id && $0.folder?.use == .started })
+        where record.folder?.isSuperseded == false {
             let (user, target) = (service(named: record.service), record.binding.target)
             let mount = user?.spec.task.container.mounts.first { mount in
                 guard let source = mount.boundPath, mount.target.plainPath == target else { return false }

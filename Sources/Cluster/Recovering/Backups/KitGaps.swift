@@ -25,7 +25,7 @@ extension ClusterTables {
         }
     }
 
-    public func bindWarnings(_ all: [CoveredData]) -> [String] {
+    public func bindWarnings(_ all: [CoveredData], _ scope: KitScope) -> [String] {
         let open = all.filter { if case .open = $0.cover { true } else { false } }.map(\.name)
         let decided = all.map(\.name) + kitScope.excluded
         let read = services.sorted.flatMap { service in
@@ -33,20 +33,14 @@ extension ClusterTables {
                 $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
             }.compactMap(\.dataPath)
         }.filter { path in !decided.contains { (path + "/").hasPrefix($0 + "/") } }
-        let inner = all.filter { $0.cover == .kit || $0.cover == .sealed }.flatMap { $0.source?.mountPoints ?? [] }
-            .filter { !decided.contains($0) }
         let choice = "decide with `swarmctl kit include PATH` or"
         let lists = [
             (open, "these binds are NOT backed up; \(choice)"),
             (read, "these binds are read-only and not backed up; \(choice)"),
-            (
-                inner,
-                "the backup of a folder can lack the disks that are mounted inside it; bind each by itself, or run"
-            ),
         ]
         return lists.filter { !$0.0.isEmpty }.map { paths, text in
             "\(text) `swarmctl kit exclude PATH`: " + Set(paths).sorted().joined(separator: ", ")
-        }
+        } + nodes.sorted.flatMap { backupFlaws(on: $0, scope) }.map { "\($0.text). \($0.remedy)" }
     }
 
     /// - Parameter backups: those with the data's name, oldest first.

@@ -18,6 +18,25 @@ extension ClusterTables {
         }
     }
 
+    /// Leaves out the backups that nodes have made of a folder since its service began to use another copy, once that
+    /// copy has a backup.
+    ///
+    /// - Parameters:
+    ///   - all: the backups of one name.
+    ///   - chosen: the beginnings of the ids that a user has named.
+    func backups(_ all: [StoredBackup], ofUsedCopiesOr chosen: [String]) -> [StoredBackup] {
+        guard let path = all.first?.volume, path.hasPrefix("/") else { return all }
+        let outdated = Set(outdatedCopies(of: path).map(\.binding.node))
+        let records = storedVolumes { $0.name == path && $0.folder?.use == .started }
+        let used = records.filter { !outdated.contains($0.binding.node) }
+        guard let start = used.compactMap(\.folder?.since).min() else { return all }
+        let hosts = Set(records.map(\.hostname)).subtracting(used.map(\.hostname))
+        guard all.contains(where: { !hosts.contains($0.host) && $0.time >= start }) else { return all }
+        return all.filter { backup in
+            !hosts.contains(backup.host) || backup.time < start || chosen.contains { backup.id.hasPrefix($0) }
+        }
+    }
+
     /// Warnings about the backed-up data of this state that its tasks do not wait for once `heir` has restored it.
     public func unawaitedBackups(in restored: ClusterTables, heir: Node) -> [String] {
         var warnings: [String] = []

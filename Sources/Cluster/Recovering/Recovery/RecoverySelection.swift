@@ -32,7 +32,7 @@ public struct RecoverySelection: Sendable {
         let covered = coverage.values.joined().filter { $0.source != nil }.map(\.name)
         // A folder is sorted before those inside it, which its backup includes.
         for name in Set(known + covered + byName.keys).sorted() {
-            let all = byName[name] ?? []
+            let all = tables.backups(byName[name] ?? [], ofUsedCopiesOr: wanted)
             let sources = sources(of: name, all)
             if sources.isEmpty, let last = all.last, !data.contains(where: { $0.includes(name) }) {
                 warnings.append(
@@ -113,6 +113,7 @@ public struct RecoverySelection: Sendable {
         (item.bytes, item.labels) = (backup.bytes ?? 0, backup.labels)
         data.append(item)
         warnings += choice.warnings.map { "\(item.title): \(Self.withOwnOption($0))" }
+        warnings += tables.warnings(ofBackupOf: item)
         if backup.isLive { warnings.append("\(item.title): its files may have changed while they were backed up") }
     }
 
@@ -123,6 +124,9 @@ public struct RecoverySelection: Sendable {
 
     private func sources(of name: String, _ backups: [StoredBackup]) -> [Source] {
         let records = tables.storedVolumes { $0.name == name && $0.folder?.use != .refused }
+        let outdated = Set(tables.outdatedCopies(of: name).map(\.binding.node)).filter { node in
+            coverage[node]?.first { $0.name == name }?.containers.isEmpty != false
+        }
         var found: [Source] = []
         func add(
             _ node: NodeID, _ hostname: String, usedBy: String, _ identity: VolumeIdentity?, isWritten: Bool = true
@@ -130,6 +134,7 @@ public struct RecoverySelection: Sendable {
             // A slot that has changed nodes has left older data behind.
             let isOfSlot = !usedBy.isEmpty && !usedBy.hasSuffix(".0")
             if found.contains(where: { $0.data.node == node || isOfSlot && $0.data.usedBy == usedBy }) { return }
+            if outdated.contains(node) { return }
             var source = Source(identity: identity, isWritten: isWritten)
             (source.data.name, source.data.node, source.data.hostname, source.data.usedBy) = (
                 name, node, hostname, usedBy
@@ -161,6 +166,12 @@ public struct RecoverySelection: Sendable {
             if case .skipped = data.cover { continue }
             add(node.id, node.hostname, usedBy: "", nil)
         }
+        // A copy that only readers or removed services have used gives way to one that is written.
+        let writers = Set(found.flatMap { self.writers(of: $0.data) })
+        for (index, source) in found.enumerated() where covered(source.data) != nil {
+            let isRival = source.data.services.contains(where: writers.contains)
+            if isRival, self.writers(of: source.data).isEmpty { found[index].data.services = [] }
+        }
         guard found.isEmpty else { return found }
         for backup in backups.reversed() where backup.incarnation == tables.cluster?.incarnation {
             let slot = [backup.labels["com.docker.swarm.service.name"], backup.labels[OwnLabel.slot.name]].compactMap {
@@ -173,6 +184,14 @@ public struct RecoverySelection: Sendable {
             if found.allSatisfy({ users(of: $0.data).allSatisfy { $0.spec.mode == .replicated(1) } }) { break }
         }
         return found.filter { !$0.data.services.isEmpty }
+    }
+
+    /// The services that have written to this copy of a folder, and still bind its path.
+    private func writers(of item: LostData) -> [String] {
+        let specs = (covered(item)?.services ?? []).map(\.spec)
+        return specs.filter { spec in
+            spec.task.container.mounts.contains { !$0.readOnly && $0.boundPath?.plainPath == item.name }
+        }.map(\.name)
     }
 
     private func hasOther(than backup: StoredBackup, usedBy: String) -> Bool {

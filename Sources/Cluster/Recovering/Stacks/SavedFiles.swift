@@ -36,10 +36,11 @@ extension BoundTree {
         entries.count == 1 && entries[0].path.isEmpty && entries[0].mode & 0o170000 == 0o100000 ? entries[0] : nil
     }
 
-    /// Whether it is an SQLite database whose newest commits are in a `-wal` file next to it.
-    public var lacksWriteAheadLog: Bool {
-        guard let bytes = file?.content, bytes.starts(with: "SQLite format 3\0".utf8) else { return false }
-        return bytes.dropFirst(18).first == 2
+    /// Nil unless the tree is an ``SQLiteFile`` in WAL mode.
+    public var writeAheadLogFault: String? {
+        guard let file, SQLiteFile.usesWriteAheadLog(file.content) else { return nil }
+        return "\(source.name) on \(hostname) is saved without its newest commits, which SQLite keeps in a -wal file "
+            + "inside the container: bind its folder instead"
     }
 }
 

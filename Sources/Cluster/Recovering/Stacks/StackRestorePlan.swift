@@ -63,9 +63,12 @@ public struct StackRestorePlan: Sendable {
     public mutating func choose(_ moment: Moment, among all: [StoredBackup], _ files: SavedFiles?) throws {
         let places = places()
         try checkOmitted(among: places.map(\.item))
+        var named: [String] = []
+        if case .around(let id) = moment { named = [id] }
         let candidates = places.map { place -> [StoredBackup] in
             if place.data.isWrittenFile { return files?.backup(of: place.item, in: tables).map { [$0] } ?? [] }
-            return own(all, of: place.item, isAlone: places.count { $0.item.name == place.item.name } == 1)
+            let isAlone = places.count { $0.item.name == place.item.name } == 1
+            return tables.backups(own(all, of: place.item, isAlone: isAlone), ofUsedCopiesOr: named)
         }
         for ((item, data), own) in zip(places, candidates) where !omits(item) {
             if restore.items.contains(where: { $0.data.node == item.node && $0.data.includes(item.name) }) { continue }
@@ -78,6 +81,9 @@ public struct StackRestorePlan: Sendable {
             case .kit, .own, .sealed:
                 if let backup = try backup(of: item, at: moment, among: own, all: Array(candidates.joined())) {
                     try add(item, from: backup)
+                    let tree = files?.trees.first { $0.title == backup.host + item.name }
+                    warnings += [tree?.writeAheadLogFault].compactMap { $0 }
+                    warnings += tables.warnings(ofBackupOf: item)
                 } else {
                     let none = data.isWrittenFile ? "no state of the kit from that time has it" : "it has no backup"
                     let reason = own.first.map { "its first backup is of \($0.time.rfc3339)" } ?? none

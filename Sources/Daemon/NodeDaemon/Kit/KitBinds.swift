@@ -134,12 +134,10 @@ struct KitBinds: Sendable {
                 }
                 (tree.hostname, tree.source) = (node.hostname, source)
                 trees.append(tree)
-                if tree.lacksWriteAheadLog,
+                if let fault = tree.writeAheadLogFault,
                     tables.coverage(on: node).contains(where: { $0.name == source.name && $0.isWrittenFile })
                 {
-                    faults.append(
-                        "\(source.name) on \(node.hostname) is saved without its newest commits, which SQLite keeps "
-                            + "in a -wal file inside the container: bind its folder instead")
+                    faults.append(fault)
                 }
             } catch {
                 try Task.checkCancellation()

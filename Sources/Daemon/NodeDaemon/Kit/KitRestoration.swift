@@ -85,6 +85,7 @@ struct KitRestoration: Sendable {
             let paused = try restoring.tables.pauseSources(at: Clock.wallTime)
             warnings += paused.map { "\($0) stays at its restored commit until `swarmctl git resume \($0)`" }
         }
+        warnings += manifest.fileFaults
         warnings += manifest.missingImages.map { "the image \($0) is in no backup: deploy its stack again" }
     }
 

@@ -34,6 +34,7 @@ struct BackupSource: Sendable {
             data = try await OwnThread.run("backup") { try BackupFolder.open(name, isConfined: order.isConfined) }
             tags = SnapshotTags(
                 volume: name, labels: order.isConfined ? [BackupFolder.confinedLabel: ""] : [:], created: .zero)
+            tags.folder = try FileIdentity.lasting(of: data.descriptor)
         } else {
             guard let volume = try folders.find(name) else {
                 throw Failure(.notFound, "\(hostname) has no volume \(name)")

@@ -103,10 +103,12 @@ final class FolderProbe: Sendable {
         if stat(path, &status) != 0 {
             // A share may deny root what it allows the container's user.
             state.content = errno == EACCES ? .filled : [ENOENT, ENOTDIR, ELOOP].contains(errno) ? .missing : .unknown
-        } else if status.st_mode & S_IFMT == S_IFDIR, !hasFiles(path, &budget) {
-            state.content = .empty
+        } else {
+            let isFolder = status.st_mode & S_IFMT == S_IFDIR
+            if isFolder, !hasFiles(path, &budget) { state.content = .empty }
             let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ status.st_mtim.tv_nsec
-            state.stamp = UInt64(truncatingIfNeeded: time) ^ UInt64(status.st_ino).byteSwapped
+            let mark = isFolder ? UInt64(status.st_ino) : UInt64(truncatingIfNeeded: status.st_size)
+            state.stamp = UInt64(truncatingIfNeeded: time) ^ mark.byteSwapped
         }
         let (names, depth) = resolved(path)
         let mountDepth = disks.mounted.filter { names.starts(with: $0) }.map(\.count).max() ?? 0

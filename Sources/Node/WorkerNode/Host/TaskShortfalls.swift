@@ -14,6 +14,7 @@ public struct TaskShortfalls: Sendable {
     private var fstab = ""
     /// The second servers of databases; nil if a search is due.
     private var servers: [Shortfall]?
+    private var databaseFiles = BoundDatabaseFiles()
 
     public init() {}
 
@@ -34,6 +35,7 @@ public struct TaskShortfalls: Sendable {
         if !new.isEmpty, let read = try? await OwnThread.run("shortfalls", { try Self.read(new, tasks, fstab: text) }) {
             known.merge(read) { $1 }
         }
+        let files = await databaseFiles.measure(running, tasks, isDue: servers == nil)
         let databases = servers == nil ? running.filter(\.isSoleServer).sorted { $0.id < $1.id } : []
         let outside = databases.isEmpty ? [] : await tasks.outsideServers()
         var shared = servers ?? []
@@ -45,7 +47,7 @@ public struct TaskShortfalls: Sendable {
         }
         servers = shared
         var found: [Shortfall] = []
-        for item in shared + known.filter({ !$0.value.isEmpty }).keys.sorted().flatMap({ known[$0] ?? [] })
+        for item in shared + files + known.filter({ !$0.value.isEmpty }).keys.sorted().flatMap({ known[$0] ?? [] })
         where !found.contains(where: { $0.service == item.service && $0.kind == item.kind }) {
             found.append(item)
         }

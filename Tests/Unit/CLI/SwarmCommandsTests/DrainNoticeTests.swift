@@ -89,6 +89,20 @@ import Testing
                 + "(`swarmctl volume move VOLUME NODE` moves a volume with its tasks)")
     }
 
+    @Test func `Written binds are named until their advice is dismissed`() throws {
+        let text = """
+            {"ID":"id-app","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Endpoint":{"Spec":{}},"Spec":{"Name":"app",
+            "Mode":{"Replicated":{"Replicas":2}},"TaskTemplate":{"ContainerSpec":{"Image":"a","Mounts":[
+            {"Type":"bind","Source":"/srv/data/","Target":"/data"},
+            {"Type":"bind","Source":"/srv/site","Target":"/site","ReadOnly":true},
+            {"Type":"bind","Source":"/var/run/docker.sock","Target":"/docker.sock"}]}}}}
+            """
+        let services = [try JSONDecoder().decode(Docker.Service.self, from: Data(text.utf8))]
+        let tasks = [try task(of: "app")]
+        #expect(DrainNotice.text(tasks, services)?.contains("of the same path: app (/srv/data). ") == true)
+        #expect(DrainNotice.text(tasks, services, dismissed: ["other-folder/app/srv/data"]) == nil)
+    }
+
     @Test func `Services that lose their volumes with a node are named`() throws {
         let text = """
             {"ID":"t","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Spec":{},"ServiceID":"id-db","DesiredState":"running",

@@ -25,9 +25,25 @@ import Testing
 
     @Test func theHeaderShowsAWriteAheadLog() {
         let header = Array("SQLite format 3\0".utf8) + [16, 0]
-        #expect(tree(of: "n1", header + [2, 2]).lacksWriteAheadLog)
-        #expect(!tree(of: "n1", header + [1, 1]).lacksWriteAheadLog)
-        #expect(!tree(of: "n1", header).lacksWriteAheadLog)
-        #expect(!tree(of: "n1", [UInt8](repeating: 2, count: 20)).lacksWriteAheadLog)
+        #expect(tree(of: "n1", header + [2, 2]).writeAheadLogFault != nil)
+        #expect(tree(of: "n1", header + [1, 1]).writeAheadLogFault == nil)
+        #expect(tree(of: "n1", header).writeAheadLogFault == nil)
+        #expect(tree(of: "n1", [UInt8](repeating: 2, count: 20)).writeAheadLogFault == nil)
+    }
+
+    @Test func aLogLastsOnlyInAnotherBindOrVolume() {
+        func bind(_ target: String) -> Mount {
+            Mount(source: .bind(path: "/srv" + target, propagation: .rprivate, createsSource: false), target: target)
+        }
+        func targets(_ mounts: Mount...) -> [String] {
+            var container = ContainerSpec(image: "app")
+            container.mounts = mounts
+            return container.bindsWithoutLastingNeighbors
+        }
+        var reader = bind("/data/app.db")
+        reader.readOnly = true
+        #expect(targets(bind("/data/app.db")) == ["/data/app.db"] && targets(reader).isEmpty)
+        #expect(targets(bind("/data/app.db"), bind("/data")) == ["/data"])
+        #expect(!targets(bind("/data/app.db"), bind("/data/app.db-wal")).contains("/data/app.db"))
     }
 }

@@ -52,6 +52,17 @@ import Testing
         #expect(try expired("1", entries) == ["2026-03-01T03"])
     }
 
+    @Test func eachFormerFolderOfAPathKeepsItsLastBackupUpToALimit() throws {
+        func backups(_ folders: [Int]) -> [String] {
+            folders.enumerated().map { index, folder in
+                let tags = #"\#(Self.scheduled),"created=\#(Self.created)","folder=\#(folder)""#
+                return entry("2026-03-\(10 + index)T03", tags: tags)
+            }
+        }
+        #expect(try expired("1", backups([1, 1, 2, 2])) == ["2026-03-10T03", "2026-03-12T03"])
+        #expect(try expired("1", backups(Array(0...Retention.formerFolders + 1))) == ["2026-03-10T03"])
+    }
+
     /// The clocks were such that the other volume's backup lies between this one's.
     @Test(arguments: ["", #","created=2025-01-01T00:00:00Z""#])
     func aNewVolumeDoesNotPushOutTheBackupsOfAFormerOne(tag: String) throws {
