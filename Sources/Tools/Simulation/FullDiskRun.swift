@@ -48,7 +48,9 @@ final class FullDiskRun {
         self.disk = disk
         cluster.world.trace("full disk: \(filler.name) has \(disk.files), \(disk.missing) is missing")
         description.conditions = [NodeCondition(kind: .disk)]
-        description.conditions[0].diskUsers = [DiskUser(task: filler.id, name: filler.name, bytes: disk.files.bytes, inodes: 10)]
+        description.conditions[0].diskUsers = [
+            DiskUser(task: filler.id, name: filler.name, bytes: disk.files.bytes, inodes: 10)
+        ]
         spec.task.container.image = "v2"
         try cluster.apply([
             .observeNode(node.id, node.status, description),

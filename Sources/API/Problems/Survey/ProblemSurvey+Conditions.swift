@@ -99,7 +99,8 @@ extension ProblemSurvey {
         if problem.remedies.isEmpty {
             problem.remedies = remedies(for: condition.kind, of: node, name)
         } else {
-            problem.remedies.append(Docker.Remedy("On \(name), see what else uses the disk", "swarmctl", "system", "df"))
+            problem.remedies.append(
+                Docker.Remedy("On \(name), see what else uses the disk", "swarmctl", "system", "df"))
         }
         return problem
     }

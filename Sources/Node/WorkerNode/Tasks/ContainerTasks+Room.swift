@@ -22,7 +22,9 @@ extension ContainerTasks {
     }
 
     /// The writable layers and logs of the other tasks in the slot.
-    func ownFiles(inSlotOf task: ClusterTask, where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID: DiskAmount] {
+    func ownFiles(inSlotOf task: ClusterTask, where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID:
+        DiskAmount]
+    {
         var found: [TaskID: DiskAmount] = [:]
         for other in records.all
         where other.task.serviceID == task.serviceID && other.task.slot == task.slot && isWanted(other) {
