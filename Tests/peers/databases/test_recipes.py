@@ -107,7 +107,8 @@ class MajorUpgrade(RecipeCase):
             Command("mv compose.yml.old compose.yml && swarmctl stack deploy -c compose.yml shop"),
             lambda: self.check_version(15),
             # The image creates this database, which the dump creates too.
-            Command("sql 'CREATE DATABASE shop' && sed -i '/POSTGRES_PASSWORD_FILE/a\\      POSTGRES_DB: shop' compose.yml"),
+            Command("sql 'CREATE DATABASE shop'"),
+            Command("sed -i '/POSTGRES_PASSWORD_FILE/a\\      POSTGRES_DB: shop' compose.yml"),
             *self.page("Upgrade it"),
             lambda: self.check_version(17),
             *back,

@@ -24,8 +24,9 @@ if [ ! -d $data/mysql ]; then
     mariadb-install-db --rpm --cross-bootstrap --auth-root-authentication-method=normal --skip-test-db
     echo "$MARIADB_MAJOR" >$data/major
     start_temporary_server
+    grant="GRANT ALL ON $MARIADB_DATABASE.* TO $MARIADB_USER IDENTIFIED BY '$MARIADB_PASSWORD';"
     mariadb -u root -e "CREATE DATABASE $MARIADB_DATABASE;
-        ${MARIADB_USER:+GRANT ALL ON $MARIADB_DATABASE.* TO $MARIADB_USER IDENTIFIED BY '$MARIADB_PASSWORD';}
+        ${MARIADB_USER:+$grant}
         GRANT ALL ON *.* TO root IDENTIFIED BY '$MARIADB_ROOT_PASSWORD';
         SET PASSWORD = PASSWORD('$MARIADB_ROOT_PASSWORD')"
     initialize mariadb -u root -p"$MARIADB_ROOT_PASSWORD" "$MARIADB_DATABASE"
