@@ -21,7 +21,7 @@ extension ClusterTables {
         let volumes = isSource ? transfer.volumes.compactMap(node.volumes.named) : node.completeCopies(for: transfer)
         // The copy may have become complete after the node's last report.
         if volumes.isEmpty {
-            let owners = transfer.volumes.map(holders(ofVolume:))
+            let owners = transfer.volumes.map { keepers(of: $0, copiedTo: node) }
             if !isSource, owners.contains(where: \.isEmpty) { return .keepAside }
             let isSafe = node.isHeard && owners.allSatisfy { $0.contains(where: \.isHeard) }
             return isSafe || !node.hasAnyCopy(for: transfer) ? .delete : .hold
@@ -55,6 +55,17 @@ extension ClusterTables {
             if !owner.isHeard || !hasSuccessor && (isWanted || isUnconfirmed) { verdict = .hold }
         }
         return verdict
+    }
+
+    /// The nodes with a volume of the name, or else with the copy's data under another name, as after a rename.
+    private func keepers(of name: String, copiedTo node: Node) -> [Node] {
+        let named = holders(ofVolume: name)
+        guard named.isEmpty, let copied = node.volumes.named(name)?.data?.identity else { return named }
+        return nodes.sorted.filter { other in
+            ownVolumes(of: other).compactMap(\.data).contains {
+                $0.origin == .task && $0.asideOf.isEmpty && $0.identity.relation(to: copied) == .descendant
+            }
+        }
     }
 
     /// The nodes with the data of the volumes that a move has left on its source; nil if any of that is nowhere else.

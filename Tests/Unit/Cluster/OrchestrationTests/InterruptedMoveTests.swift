@@ -203,6 +203,19 @@ import Testing
 
     // MARK: Renamed volumes
 
+    @Test mutating func `An incomplete copy goes once its volume has another name`() throws {
+        let db = try test.deploy("db", [TransferWorld.mount("data"), TransferWorld.mount("wal")])
+        try test.update(db) { $0.mode = .replicated(0) }
+        test.copyLimit = .partial
+        try test.move(from: 0, to: 1)
+        try test.play()
+        let identity = try #require(test.node(1).volumes.first?.data?.identity).after(HandoverID(value: 7))
+        let data = VolumeData(identity: identity, isWritten: true)
+        try test.report(0) { ($0["data"], $0["new"]) = (nil, NodeVolume(name: "new", usedAt: .zero, data: data)) }
+        try test.play(for: 5)
+        #expect(try test.phases == [.cancelled] && test.node(1).volumes == [])
+    }
+
     @Test mutating func `A task waits for a lost one that has its data under another name`() throws {
         let db = try test.deploy()
         let identity = try #require(test.node(0).volumes.first?.data?.identity).after(HandoverID(value: 7))
