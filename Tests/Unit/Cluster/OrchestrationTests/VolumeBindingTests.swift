@@ -928,6 +928,25 @@ extension VolumeBindingTests {
         #expect(named() == [[], [], ["db"]])
     }
 
+    /// After the backup, node 0 has created the chosen volume, which has then moved to node 2.
+    @Test(arguments: [true, false])
+    mutating func `A choice in the backup is not carried out a second time`(wasPlaced: Bool) throws {
+        try startRecorded(.database)
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        try world.apply(
+            VolumeUse(mount, in: world.tables, now: world.now).choose(nil, id: HandoverID(value: 50)).changes)
+        let chosen = try #require(try world.stored(db).volumeBindings.first).identity
+        try end(.shutdown, .other)
+        if wasPlaced { try expect(.runs(0, chosen)) }
+        world.wait(.seconds(1))
+        try restoreCluster()
+        for number in [0, 1] { try report(number, []) }
+        if !wasPlaced { try expect(.waits(.volumeMissing)) }
+        let later = chosen.after(HandoverID(value: 60))
+        try report(2, [volume(later)])
+        try expect(.runs(2, later))
+    }
+
     @Test mutating func theFirstTaskAfterARestoreEndsItsMark() throws {
         try startRecorded(.database)
         try restoreCluster()

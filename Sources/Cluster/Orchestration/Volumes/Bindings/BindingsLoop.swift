@@ -254,7 +254,10 @@ private struct BindingPass {
         let isUnbound = tables.lacksBindings(task) || task.desiredState < .running && !added.isEmpty
         let isOutdated = data.bindings.contains { binding in
             let relation = tables.ownVolume(binding.volume, on: node.id)?.identity.relation(to: binding.identity)
-            return binding.node != node.id && (isUnbound || relation == .ancestor && node.hasOriginal(binding.volume))
+            let isChosenHere = task.volumeBindings.contains { $0.choice != nil && $0.volume == binding.volume }
+            return binding.node != node.id
+                && (isUnbound || isChosenHere && task.status.state < .starting
+                    || relation == .ancestor && node.hasOriginal(binding.volume))
         }
         if isOutdated, tables.transfer(leading: task) == nil { return task.dropped }
         guard task.status.state < .starting else { return nil }

@@ -7,7 +7,7 @@ extension DataRule {
     /// Why a task waits after the cluster was restored: its data may have gone to a node that has not reported yet.
     ///
     /// - Parameters:
-    ///   - bindings: the slot's bindings that no user has chosen.
+    ///   - bindings: the slot's bindings that no user has chosen since the restore.
     ///   - canChoose: whether `volume use` can end the wait.
     func doubt(about bindings: [VolumeBinding], canChoose: Bool = true) -> VolumeWait.Reason? {
         guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max()

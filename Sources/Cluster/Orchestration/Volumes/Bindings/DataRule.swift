@@ -134,6 +134,13 @@ struct DataRule {
         guard let choice = binding.choice, let node = tables.nodes[binding.node],
             present == nil || present?.volume.copy != nil
         else { return nil }
+        // The choice may be from a backup of the cluster, and its data may have moved on since. Its node would carry
+        // the choice out a second time.
+        if binding.restore != nil,
+            let moved = newest(of: heirs(of: binding).filter { $0.node != node.id }, for: binding)
+        {
+            return moved
+        }
         // A source that has the volume's name is set aside when its transfer ends.
         let hasSource =
             choice.source.isEmpty

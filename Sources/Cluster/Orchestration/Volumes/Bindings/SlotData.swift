@@ -103,10 +103,10 @@ private struct SlotPass {
     }
 
     /// Waits for the nodes that may have newer data since a restore of the cluster. A user's choice ends that wait only
-    /// for the chosen mount.
+    /// for the chosen mount, and only if it was made after the restore.
     private mutating func awaitUnheardNodes(for mounts: [Mount], on place: NodeID?) {
         if data.hasChoice, isMutant("CHOICE_ENDS_ALL_DOUBT") { return }
-        let bound = data.stored.filter { $0.choice == nil }
+        let bound = data.stored.filter { $0.choice == nil || $0.restore != nil }
         guard let reason = rule.doubt(about: bound, canChoose: !mounts.isEmpty) else { return }
         let unbound = mounts.filter { !isTaken($0.bindingTarget) }.map { rule.name(of: $0, on: place) }
         data.doubted = bound.map(\.volume) + unbound.filter { !isShare($0) }
