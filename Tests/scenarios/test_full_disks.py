@@ -203,14 +203,15 @@ class FilledInOtherWays(FilledCase):
 
     def test_the_advised_commands_free_data_that_was_kept_aside(self) -> None:
         bound, volume = f"{STATE}/uploads", f"{self.name}-aside-20261225T140320"
-        self.on("n1", "mkdir", bound, f"{bound}.before-20261225140320", f"{bound}.before-lunch")
-        self.deploy(self.video(volumes=[f"{bound}:/uploads"]))
+        aside, used = f"{bound}.before-20261225140320", f"{bound}.before-20261224140320"
+        self.on("n1", "mkdir", bound, aside, used)
+        self.deploy(self.video(volumes=[f"{bound}:/uploads", f"{used}:/former:ro"]))
         self.swarmctl("volume", "create", "--label", f"swarm.volume.aside-of={self.name}", volume)
-        for folder in (f"{bound}.before-20261225140320", f"{bound}.before-lunch"):
+        for folder in (aside, used):
             self.on("n1", "fallocate", "-l", "8M", f"{folder}/photo")
         self.on("n1", "sh", "-c", f"! cat /dev/zero >{STATE}/volumes/{volume}/_data/rows")
-        self.follow_advice(rf"rm -r {bound}\S+")
-        self.on("n1", "rm", "-r", f"{bound}.before-lunch")
+        self.becomes(lambda: re.findall(r"rm -r (\S+)", self.status()), [aside])
+        self.on("n1", "rm", "-r", aside, f"{used}/photo")
         self.becomes(lambda: bool(re.search(r"\(1[56] of 300 MiB were free", self.status())), True)
         self.follow_advice(rf"swarmctl volume rm {volume}")
         self.assertGreater(self.free_mebibytes(), 200)

@@ -17,6 +17,8 @@ enum WorkerLimits {
     static let diskPoll = Duration.milliseconds(200)
     /// How long a task waits for the deletion of the files with which its predecessor has filled the disk.
     static let discardTimeout = Duration.seconds(120)
+    /// A disk that takes this much has room for the files of a new container.
+    static let roomProbeBytes = 1 << 20
     /// The age of that write from which new tasks are rejected.
     static let hungDiskSeconds = 15
     /// Longest wait of a starting task for the node's routes to its dependencies. They usually take milliseconds.

@@ -578,7 +578,7 @@ public actor Worker {
 
     /// - Returns: whether a failed preparation is repeated after the end of a predecessor that fills the disk.
     private func deferPreparation(of task: ClusterTask, cause: TaskCause) async -> Bool {
-        guard let missing = runtime.missingRoom else { return false }
+        guard let missing = await runtime.missingRoomOfRoot() else { return false }
         let files = await runtime.ownFiles(inSlotOf: task) { $0.isRunning }
         let directives = agent.onDiskFull(
             task.id, cause: cause, missing: missing, ownFiles: files, now: Clock.now, wallClock: Clock.wallTime)

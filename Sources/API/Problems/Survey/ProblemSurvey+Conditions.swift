@@ -96,12 +96,7 @@ extension ProblemSurvey {
             if user.task != nil, task?.status.state.isTerminal != false { continue }
             problem.add(user, shortOf: condition.kind, service: task.flatMap { tables.services[$0.serviceID] })
         }
-        if problem.remedies.isEmpty {
-            problem.remedies = remedies(for: condition.kind, of: node, name)
-        } else {
-            problem.remedies.append(
-                Docker.Remedy("On \(name), see what else uses the disk", "swarmctl", "system", "df"))
-        }
+        problem.remedies += remedies(for: condition.kind, of: node, name)
         return problem
     }
 
@@ -150,14 +145,16 @@ extension Problem {
             : "\(amount) are kept aside in \(isPath ? "" : "the volume ")\(user.name)"
         let remedy: Docker.Remedy
         if let spec = service?.spec, !spec.mode.isJob {
-            let purpose = "Replace the tasks of \(spec.name), which discards these files"
+            let purpose = "If these files are not needed, replace the tasks of \(spec.name)"
             remedy =
                 spec.update.order == .stopFirst
                 ? Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", spec.name)
                 : Docker.Remedy(
-                    purpose, "swarmctl", "service", "update", "--force", "--update-order", "stop-first", spec.name)
+                    purpose + ", and change its order until its next deployment", "swarmctl", "service", "update",
+                    "--force", "--update-order", "stop-first", spec.name)
         } else if user.task != nil {
-            remedy = Docker.Remedy("On \(name), end it and discard these files", "swarmctl", "rm", "--force", user.name)
+            remedy = Docker.Remedy(
+                "If these files are not needed, end that task on \(name)", "swarmctl", "rm", "--force", user.name)
         } else if isPath {
             remedy = Docker.Remedy(unneeded, "rm", "-r", user.name)
         } else {

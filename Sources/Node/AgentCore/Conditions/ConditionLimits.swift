@@ -14,6 +14,14 @@ public enum ConditionLimits {
     struct Floor {
         var percent: UInt64
         var amount: UInt64
+
+        func least(of total: UInt64) -> UInt64 { min(total / 100 * percent, amount) }
+
+        /// The amount that has to be freed to end a shortage.
+        func lacking(free: UInt64, of total: UInt64) -> UInt64 {
+            let enough = least(of: total) * ConditionLimits.recoveryPercent / 100
+            return enough - min(enough, free)
+        }
     }
 
     static let diskBytes = Floor(percent: 10, amount: 2 << 30)

@@ -48,9 +48,8 @@ public enum ConditionSample: Hashable, Sendable {
 
     /// Nil if the resource is short. File systems without a limit report a total of zero, and are well.
     private static func supply(_ free: UInt64, of total: UInt64, _ floor: ConditionLimits.Floor) -> Self? {
-        let least = min(total / 100 * floor.percent, floor.amount)
-        if free < least { return nil }
-        return free < least * ConditionLimits.recoveryPercent / 100 ? .undecided : .well
+        if free < floor.least(of: total) { return nil }
+        return floor.lacking(free: free, of: total) > 0 ? .undecided : .well
     }
 }
 

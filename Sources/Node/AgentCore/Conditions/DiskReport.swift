@@ -45,12 +45,18 @@ public struct DiskReport: Hashable, Sendable {
             : "\(free.bytes >> 20) of \(total.bytes >> 20) MiB were free"
     }
 
-    /// The users with a notable share of the short resource, largest first.
+    /// The users with a notable share of the short resource, largest first. Replacing a task has a price, so its files
+    /// must also be a quarter of the room that ends the shortage.
     func largestUsers(of kind: NodeCondition.Kind) -> [DiskUser] {
         let notable = ConditionLimits.notableDiskUse
         let least = kind == .inodes ? min(total.inodes / 100, notable.inodes) : min(total.bytes / 100, notable.bytes)
         func share(_ user: DiskUser) -> UInt64 { kind == .inodes ? user.inodes : user.bytes }
-        let sorted = users.filter { share($0) > least }.sorted { share($0) > share($1) }
+        let lacking =
+            kind == .inodes
+            ? ConditionLimits.inodes.lacking(free: free.inodes, of: total.inodes)
+            : ConditionLimits.diskBytes.lacking(free: free.bytes, of: total.bytes)
+        let sorted = users.filter { share($0) > max(least, $0.task == nil ? 0 : lacking / 4) }
+            .sorted { share($0) > share($1) }
         return Array(sorted.prefix(DiskUser.limit))
     }
 }

@@ -21,6 +21,21 @@ extension ContainerTasks {
         return missing.isZero ? nil : missing
     }
 
+    /// Like ``missingRoom``, but nil while root can still write: the figures leave out its reserved blocks, and a
+    /// preparation that has failed then had another reason.
+    func missingRoomOfRoot() async -> DiskAmount? {
+        guard let missing = missingRoom else { return nil }
+        if missing.inodes > 0 { return missing }
+        let code = try? await OwnThread.run("disk-room") { [path = runtime.folder + ".room"] () -> Int32 in
+            let file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0o600)
+            guard file >= 0 else { return errno }
+            defer { close(file) }
+            unlink(path)
+            return posix_fallocate(file, 0, off_t(WorkerLimits.roomProbeBytes))
+        }
+        return code == ENOSPC || code == EDQUOT ? missing : nil
+    }
+
     /// The writable layers and logs of the other tasks in the slot.
     func ownFiles(inSlotOf task: ClusterTask, where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID:
         DiskAmount]
@@ -61,11 +76,13 @@ extension ContainerTasks {
                 guard isHere(path), let size = try? Self.allocation(of: path) else { return }
                 users.append(DiskUser(task: task, name: name, bytes: size.bytes, inodes: size.inodes))
             }
-            var binds: Set<String> = []
+            var (binds, written) = (Set<String>(), Set<String>())
             for record in records.all {
                 if record.isRunning { add(folder(of: record.task.id), task: record.task.id, name: record.task.name) }
                 for mount in asOnThisNode(record.task).spec.container.mounts {
-                    if case .bind(let path, _, _) = mount.source { binds.insert(path.plainPath) }
+                    guard case .bind(let path, _, _) = mount.source else { continue }
+                    binds.insert(path.plainPath)
+                    if !mount.readOnly { written.insert(path.plainPath) }
                 }
             }
             for name in (try? volumes.folders.names()) ?? []
@@ -74,14 +91,25 @@ extension ContainerTasks {
             }
             for path in binds.sorted() {
                 let parent = path.pathNames.dropLast().map { "/\($0)" }.joined()
-                guard isHere(parent + "/"), let names = try? File.names(in: parent + "/") else { continue }
+                // Users are advised to delete these paths, so no link may lead there, and no task may use or write them.
+                guard isHere(parent + "/"), Self.hasNoLinks(parent + "/"), let names = try? File.names(in: parent + "/")
+                else { continue }
                 for other in names.map({ "\(parent)/\($0)" }) where FolderRestore.isAside(other, of: path) {
-                    add(other, name: other)
+                    let isBound =
+                        binds.contains { $0.pathNames.starts(with: other.pathNames) }
+                        || written.contains { other.pathNames.starts(with: $0.pathNames) }
+                    if !isBound { add(other, name: other) }
                 }
             }
             return users
         }
         return found ?? []
+    }
+
+    private static func hasNoLinks(_ path: String) -> Bool {
+        guard let resolved = realpath(path, nil) else { return false }
+        defer { free(resolved) }
+        return String(cString: resolved).pathNames == path.pathNames
     }
 
     /// The blocks and inodes of a file or a tree. A missing one has none.

@@ -109,7 +109,7 @@ private struct ProblemScene {
         #expect(
             problem.Remedies.map(\.Command) == [
                 "swarmctl service update --force web", "swarmctl volume rm data-aside-1", "rm -r /srv/data.before-1",
-                "swarmctl system df",
+                "swarmctl system df", "swarmctl system prune",
             ])
         scene.service.spec.update.order = .startFirst
         let first = scene.list(at: 5).first?.Remedies.first?.Command

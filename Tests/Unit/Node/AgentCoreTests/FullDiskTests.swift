@@ -98,6 +98,8 @@ import Testing
         var report = DiskReport(free: DiskAmount(), total: DiskAmount(bytes: 1000 << 20))
         let sizes: [UInt64] = [20, 1, 800]
         report.users = sizes.map { DiskUser(name: "\($0)", bytes: $0 << 20, inodes: 1) }
+        // The same share of a task is too little of the 125 MiB that end the shortage.
+        report.users.append(DiskUser(task: TaskID(value: 1), name: "web.1", bytes: 20 << 20, inodes: 1))
         tracker.diskReport = report
         let condition = tracker.conditions?.first
         #expect(condition?.measured == "/d is short of space (0 of 1000 MiB were free)")
