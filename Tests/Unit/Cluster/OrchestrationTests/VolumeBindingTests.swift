@@ -339,27 +339,6 @@ private func mounts(_ name: String) -> [Mount] {
         #expect(world.tables.awaitsRecord(task) == (protection != .nothing))
     }
 
-    @Test(arguments: [true, false])
-    mutating func `A task that went ahead of a move is prepared again for a new anonymous volume`(isNew: Bool) throws {
-        let anonymous = Mount(source: .volume(name: "", copiesImageContent: true), target: "/wal")
-        version = EngineVersion.current.description
-        try report([:])
-        try world.update(db) {
-            Self.protect(&$0, by: .sticky)
-            if !isNew { $0.task.container.mounts.append(anonymous) }
-        }
-        try start(on: volume(first))
-        try world.update(db) { $0.task.container.mounts = mounts("data") + [anonymous] }
-        try end()
-        try report([1: volume(moved)])
-        let service = try world.stored(db)
-        let ahead = try world.task(of: service, on: nodes[1], .ready) {
-            ($0.desiredState, $0.volumeBindings) = (.ready, service.volumeBindings)
-        }
-        try world.settle(.bindings)
-        #expect(try world.stored(ahead).isActive != isNew)
-    }
-
     @Test mutating func aServiceThatIsRenamedAtZeroReplicasWaitsLater() throws {
         try startAnonymous()
         let old = try world.stored(db)

@@ -41,7 +41,6 @@ extension ClusterTables {
     func lacksBindings(_ task: ClusterTask) -> Bool {
         guard task.slot > 0, task.status.state < .starting, !task.isOfJob, let node = task.nodeID.flatMap({ nodes[$0] })
         else { return false }
-        if wasPreparedUnprotected(task) { return true }
         let names = task.spec.container.mounts.filter(\.isBindable).compactMap(\.folderName)
             .map { task.expanded($0, on: NodeNames(node.id, node.description)) }
             .filter { name in !task.volumeBindings.contains { $0.volume == name } }
@@ -57,22 +56,6 @@ extension ClusterTables {
                 return names.contains(name)
                     || found.isAnonymous && found.data.isWritten && (isUnnamed || targets.contains(found.data.target))
             }
-    }
-
-    /// Whether the task went ahead of a move that is done now, with a new anonymous volume that needs a record. Its node
-    /// reports that only for a task that is prepared after the move.
-    private func wasPreparedUnprotected(_ task: ClusterTask) -> Bool {
-        guard task.volumeBindings.contains(where: { $0.node != task.nodeID }), let service = services[task.serviceID],
-            !isMutant("MOVED_AHEAD_UNRECORDED")
-        else { return false }
-        var successor = task
-        successor.volumeBindings = service.volumeBindings.filter { $0.slot == task.slot }.map { binding in
-            self.successor(of: binding).map(binding.following) ?? binding
-        }
-        // An older mount without a binding has only its image's files, and gets none on this node either.
-        let former = tasks(in: TaskSlot(of: task)).filter { $0.nodeID != task.nodeID && $0.status.container != nil }
-            .flatMap(\.spec.container.mounts).map(\.bindingTarget)
-        return service.spec.unboundProtectedTargets(of: successor).contains { !former.contains($0) }
     }
 
     /// Whether the node has the volume only from attempts that failed before a container started. It ties nothing.
