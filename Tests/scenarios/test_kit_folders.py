@@ -108,7 +108,8 @@ class FolderChoices(FolderCase):
         self.assertNotIn("flawed-backup", self.kinds("Advice"))
 
         self.container("browser", "true", self.folder / "browser", f"{self.project}:/files")
-        self.assertRegex(self.swarmctl("kit", "check", must_succeed=False).stderr, "grows on n1 does not pause browser,")
+        check = self.swarmctl("kit", "check", must_succeed=False)
+        self.assertIn("grows on n1 does not pause browser,", check.stderr)
 
 
 @slow
