@@ -84,6 +84,7 @@ class KitDumps(CoverageCase):
         self.fails_with(f"{dumps} on n1 is not backed up: n1: the command before", self.swarmctl, "kit", "backup")
         self.assertEqual(self.saved(f"{self.name}_data", "moved"), "spoon\n")
         # Another repository makes the scheduled backup due.
+        self.swarmctl("kit", "disable")
         other = ("kit", "create", "other.kit", "--to", self.folder / "other")
         self.swarmctl(*other, must_succeed=False, **PASSWORD)
         self.becomes(lambda: "backup-failing" in self.kinds("Problems"), True)

@@ -86,11 +86,12 @@ class DeclaredProtection(LabCase):
         file["services"] |= self.file("worker", command="sleep 2d")["services"]
         add(file, "worker", "swarmctl")
         self.assertEqual(advice(), [])
-        self.swarmctl("service", "rm", f"{self.name}_worker")
         add(self.file("new", command="sleep 1d", environment=["A=1"]), "new", "docker")
         (item,) = advice()
-        self.assertEqual(item["Remedies"][0]["Command"], f"swarmctl service rm {self.name}_db")
-        self.swarmctl("service", "rm", f"{self.name}_db")
+        formers = [f"{self.name}_{name}" for name in ("db", "worker")]
+        removals = [remedy["Command"] for remedy in item["Remedies"][:2]]
+        self.assertEqual(removals, [f"swarmctl service rm {name}" for name in formers])
+        self.swarmctl("service", "rm", *formers)
         self.assertEqual(advice(), [])
 
     def test_twins_on_an_unprotected_volume_run_and_are_advice(self) -> None:

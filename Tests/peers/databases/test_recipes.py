@@ -66,6 +66,11 @@ class RecipeCase(LabCase):
         repository = ("/mnt/backup", str(self.folder / "backup"))
         return [*read_page("docs/data/database.md", [repository, *replacements], [section])]
 
+    def loading(self, version: int, volume: str) -> list[Step]:
+        """The steps that load a dump, beginning with the edit that the page describes."""
+        edit = rf"sed -Ei 's/postgres:[0-9]+/postgres:{version}/; s/\bdata[0-9]*:/{volume}:/' compose.yml"
+        return [Command(edit), *self.page("Load the dump", ("data17", volume))]
+
     def follow(self, *steps: Step) -> None:
         """Deploys the page's shop first."""
         self.build("postgres:15")
@@ -98,11 +103,13 @@ class RecipeCase(LabCase):
 class MajorUpgrade(RecipeCase):
     def test_an_upgrade_and_both_ways_back_lose_no_order(self) -> None:
         self.build("postgres:17")
-        abandoned, _ = around(self.page("Upgrade it", ("data17", "abandoned")), "volume backup")
-        back = self.page("Upgrade it", ("postgres:15/postgres:17", "postgres:17/postgres:15"), ("data17", "data15"))
-        # The volume that the way back replaces is the upgrade's.
-        back = [Command(s.text.replace("\\bdata:", "\\bdata17:")) if isinstance(s, Command) else s for s in back]
+        # A script for new databases, whose table the dump has too.
+        self.write("scripted/orders.sql", "CREATE TABLE orders (item text);")
+        self.write("scripted/Dockerfile", "FROM postgres:17\nCOPY orders.sql /docker-entrypoint-initdb.d/\n")
+        self.swarmctl("build", "--push", "-t", "postgres:17", "scripted")
+        abandoned, _ = around(self.loading(17, "abandoned"), "volume backup")
         self.follow(
+            *self.page("Upgrade it"),
             *abandoned,
             Command("mv compose.yml.old compose.yml && swarmctl stack deploy -c compose.yml shop"),
             lambda: self.check_version(15),
@@ -110,8 +117,10 @@ class MajorUpgrade(RecipeCase):
             Command("sql 'CREATE DATABASE shop'"),
             Command("sed -i '/POSTGRES_PASSWORD_FILE/a\\      POSTGRES_DB: shop' compose.yml"),
             *self.page("Upgrade it"),
+            *self.loading(17, "data17"),
             lambda: self.check_version(17),
-            *back,
+            *self.page("Upgrade it"),
+            *self.loading(15, "data15"),
             lambda: self.check_version(15),
         )
 
@@ -122,10 +131,12 @@ class OneTable(RecipeCase):
         mistake, repair = around(rest, "volume restore")
         # Deleting the prices in the usual way would delete all orders.
         key = (
-            "ALTER TABLE prices ADD PRIMARY KEY (item); "
+            "ALTER TABLE prices ADD PRIMARY KEY (item), ADD id serial; "
             "ALTER TABLE orders ADD product text DEFAULT 'teapot' REFERENCES prices ON DELETE CASCADE"
         )
-        self.follow(*create, lambda: self.sql(key), *mistake, self.await_orders, *repair, self.check_orders)
+        newer = Command("sql \"INSERT INTO prices VALUES ('cup', 5) RETURNING id\"", ["2"])
+        self.follow(*create, lambda: self.sql(key), *mistake, newer, self.await_orders, *repair, self.check_orders)
+        self.assertEqual(self.sql("SELECT nextval('prices_id_seq')"), "3")
 
 
 class NightlyDumps(RecipeCase):
@@ -147,9 +158,7 @@ class NightlyDumps(RecipeCase):
         saved: set[str] = set()
         setup, rest = around(self.page("Dump it every night"), "kit backup")
         backup, fetch = around(rest, "export")
-        upgrade = self.page("Upgrade it")
-        closed, _ = around(upgrade, "stack deploy")
-        _, load = around(upgrade, "sed -i.old")
+        closed, _ = around(self.page("Upgrade it"), "stack deploy")
         return [
             *setup,
             lambda: saved.update(self.await_orders()),
@@ -158,7 +167,7 @@ class NightlyDumps(RecipeCase):
             lambda: self.check_failure("shop", "pg_dumpall"),
             *fetch,
             *closed,
-            *load,
+            *self.loading(17, "data17"),
             lambda: self.check_orders(saved),
         ]
 

@@ -18,12 +18,13 @@ extension Advice {
                 summary: "Services \(names) \(likeness), and write to \(noun) \(source)")
             advice.details = ["Two servers can destroy files that are made for one, as those of a database are."]
             let oldest = specs[0]
-            advice.remedies = [
-                Docker.Remedy("If \(oldest.name) was renamed", "swarmctl", "service", "rm", oldest.name),
+            advice.remedies = specs.dropLast().map {
+                Docker.Remedy("If \($0.name) was renamed", "swarmctl", "service", "rm", $0.name)
+            }
+            advice.remedies.append(
                 Docker.Remedy(
                     "If they are meant to share it", "swarmctl", "service", "update", "--label-add",
-                    "\(WrittenStore.sharingLabel)=true", oldest.name),
-            ]
+                    "\(WrittenStore.sharingLabel)=true", oldest.name))
             // A database's files are never meant to be shared, and the label would also let its own tasks overlap.
             if oldest.task.writtenStores.contains(where: {
                 $0.source == source && oldest.task.container.servesDatabase(in: $0)

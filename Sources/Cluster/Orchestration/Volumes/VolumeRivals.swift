@@ -92,7 +92,7 @@ public struct VolumeRivals {
             guard other.spec.task.stack == task.stack else { return false }
             return task.stores(sharedWith: other.spec.task).contains { store in
                 service.spec.writer(of: store.own).resembles(other.spec.writer(of: store.other))
-                    && hasRun(other, on: store.own)
+                    && hasRun(other, on: store.own, reaching: .running)
             }
         }.map(\.id)
     }
@@ -187,9 +187,9 @@ public struct VolumeRivals {
     }
 
     /// A binding does not tell: it precedes the first task.
-    private func hasRun(_ service: Service, on store: WrittenStore) -> Bool {
+    private func hasRun(_ service: Service, on store: WrittenStore, reaching state: TaskState = .starting) -> Bool {
         tables.tasks(of: service.id).contains {
-            $0.status.state >= .starting && $0.spec.writtenStores.contains(where: store.overlaps)
+            $0.status.state >= state && $0.spec.writtenStores.contains(where: store.overlaps)
         }
     }
 
