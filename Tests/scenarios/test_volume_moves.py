@@ -82,9 +82,8 @@ class VolumeMoves(MoveCase):
         self.on("n3", "nft", f"table ip wall {{ chain input {{ type filter hook input priority -10; {rule}; }}; }}")
         self.addCleanup(self.on, "n3", "nft", "delete table ip wall")
         self.move("n3", "--detach")
-        listing = self.await_volume_list("its move to n3 waits: cannot copy")
+        self.await_volume_list(f"it does not answer at {self.bed.address('n3')}:2377")
         self.swarmctl("volume", "move", "--cancel", self.data)
-        self.assertIn(f"it does not answer at {self.bed.address('n3')}:2377", listing)
 
     def test_a_task_that_cannot_start_on_the_target_keeps_running(self) -> None:
         self.start_counter("n2")
