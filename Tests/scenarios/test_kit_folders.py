@@ -101,11 +101,11 @@ class FolderChoices(FolderCase):
         disk = self.folder / "other/disk"
         self.on("n1", "mount", "--mkdir", "-t", "tmpfs", "tmpfs", disk)
         self.assertRegex(self.swarmctl("kit", "check").stderr, f"mounted inside.*{disk}")
-        self.assertIn("flawed-backup", self.kinds("Advice"))
+        self.assertIn("mounted inside", self.swarmctl("status", "--all").output)
         self.assertRegex(self.swarmctl("stack", "restore", "shop", "--dry-run").output, f"mounted inside.*{disk}")
         self.swarmctl("kit", "exclude", disk)
         self.assertNotIn("mounted inside", self.swarmctl("kit", "check").stderr)
-        self.assertNotIn("flawed-backup", self.kinds("Advice"))
+        self.assertNotIn("mounted inside", self.swarmctl("status", "--all").output)
 
         self.container("browser", "true", self.folder / "browser", f"{self.project}:/files")
         check = self.swarmctl("kit", "check", must_succeed=False)

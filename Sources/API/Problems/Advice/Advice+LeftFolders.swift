@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import DockerSchema
 import Orchestration
 import Primitives
 
@@ -39,11 +38,10 @@ extension Advice {
             }
             advice.details =
                 Set(moves).sorted() + [
-                    "If they are, stop the service, copy the files, and keep it on one node with a constraint."
+                    "If they are, stop the service, copy the files, and keep it on one node with a constraint.",
+                    "It is intended if the nodes share or mirror the files.",
                 ]
-            let dismissal = Docker.Remedy(
-                "If the nodes share or mirror the files", "swarmctl", "status", "--dismiss", advice.id)
-            (advice.remedies, advice.stack) = ([service.tasksRemedy, dismissal], service.spec.stack)
+            (advice.remedies, advice.stack) = ([service.tasksRemedy], service.spec.stack)
             return advice
         }
     }

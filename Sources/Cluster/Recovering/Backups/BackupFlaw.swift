@@ -32,7 +32,7 @@ extension ClusterTables {
             if !writers.isEmpty {
                 let names = writers.map(\.name).sorted().joined(separator: ", ")
                 let text = "\(backup) does not pause \(names), which can write to it through a folder above"
-                let remedy = "Make that bind read-only, or bind this folder there too."
+                let remedy = "Make that bind read-only, or also bind this folder there for writing."
                 flaws.append(
                     BackupFlaw(data: data, text: text, remedy: remedy, stacks: stacks.union(writers.map(\.stack))))
             }
