@@ -1,6 +1,7 @@
 """What a compose file takes for granted at the start and the end of a task, and the causes that a deployment names."""
 
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -66,6 +67,15 @@ class LateChecksAndKills(AppCase):
         self.swarmctl("exec", task["Status"]["ContainerStatus"]["ContainerID"], "touch", "/data/go")
         self.becomes(lambda: self.ids() not in ([], [task["ID"]]), True)
         self.assertEqual(self.inside("cat", "/data/log"), "whole")
+
+    def test_a_port_that_is_still_closed_at_the_timeout_is_a_problem(self) -> None:
+        def deploy(line: str, *options: str) -> int:
+            file = self.file(command=shell(f"{line}; httpd -f"), ports=[f"{self.port}:80"])
+            return self.deploy({"x-swarm-edition": 2027} | file, *options, must_succeed=False).status
+
+        self.assertEqual((deploy("true"), deploy("sleep 9999", "--timeout=4s")), (0, 3))
+        said = partial(self.swarmctl, "status", must_succeed=False)
+        eventually(lambda: self.assertIn(f"The new version of {self.app} does not answer", said().output))
 
     def test_a_program_that_always_starts_late_is_named_and_restarts(self) -> None:
         self.deploy(self.file())

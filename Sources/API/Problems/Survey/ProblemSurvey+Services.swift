@@ -161,18 +161,20 @@ extension ProblemSurvey {
         return problem
     }
 
-    /// An update whose program listens at the wrong port or address, or answers with errors.
+    /// An update whose program listens at the wrong port or address, answers with errors, or is overdue.
     private func stalledUpdate(of service: Service, since: Timestamp) -> Problem? {
         let tasks = tables.tasks(of: service.id).filter { $0.desiredState == .running }
-        let stalled = tasks.filter {
-            $0.serviceVersion == service.taskVersion && $0.status.statedCause?.listenerFault != nil
-        }
+        let own = tasks.filter { $0.serviceVersion == service.taskVersion }
+        let faulty = own.filter { $0.status.statedCause?.listenerFault != nil }
+        let late = own.filter { $0.status.state == .running && $0.status.lacksPort && isOverdue($0, of: service) }
+        let stalled = faulty.isEmpty ? late : faulty
         if stalled.isEmpty { return nil }
         var problem = Problem(
             .updateFailed, tasks.contains(where: \.status.isFullyServing) ? .warning : .failure, of: service,
             "The new version of \(service.spec.name) does not answer its clients", since: since)
         quote(stalled, in: &problem)
-        problem.remedies = [service.logRemedy, service.rollbackRemedy]
+        // A task that is only late may be converting its data.
+        problem.remedies = [service.logRemedy] + (faulty.isEmpty ? [] : [service.rollbackRemedy])
         return problem
     }
 

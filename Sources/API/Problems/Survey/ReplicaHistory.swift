@@ -120,13 +120,12 @@ extension ProblemSurvey {
         if let cause = current.status.statedCause, cause.awaitsListener, cause.listenerFault == nil {
             grace = max(grace, service.spec.startTimeout)
         }
-        if isOverdue(current, of: service) { grace = .zero }
+        if current.status.state == .starting, isOverdue(current, of: service) { grace = .zero }
         return now - since > grace ? ReplicaGap(reason: .waiting, task: current, since: since) : nil
     }
 
     /// Whether a task's start has outlasted its health check, or the deployment that has updated its service.
-    private func isOverdue(_ task: ClusterTask, of service: Service) -> Bool {
-        guard task.status.state == .starting else { return false }
+    func isOverdue(_ task: ClusterTask, of service: Service) -> Bool {
         if task.status.findings.contains(.lateStart) { return true }
         guard service.update?.state == .updating, let stack = service.spec.stack else { return false }
         return tables.deployments(ofStack: stack).contains { deployment in
