@@ -36,10 +36,14 @@ public struct SlotVolumes: Sendable {
     private let volumes: [Entry]
     private let latest: Entry?
 
-    public init(newestFirst volumes: [Entry]) {
+    /// - Parameter use: the claims of all tasks on a volume.
+    public init(newestFirst volumes: [Entry], use: (String) -> Use = { _ in .unused }) {
         let written = volumes.filter { $0.content == .written }
         self.volumes = volumes
-        latest = written.first { !$0.isOutlived } ?? written.first ?? volumes.first
+        // A task that has outlived the writers may still save its own data when it stops.
+        let isOpen = !written.isEmpty && written.allSatisfy(\.isOutlived)
+        let running = isOpen ? volumes.first { !$0.isOutlived && use($0.name) == .writer } : nil
+        latest = running ?? written.first { !$0.isOutlived } ?? written.first ?? volumes.first
     }
 
     /// The volume that the slot continues with: the written one that was in use last, or else the newest one.

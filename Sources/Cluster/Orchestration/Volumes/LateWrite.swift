@@ -5,14 +5,15 @@ import Primitives
 /// The step that a prepared task needs because its predecessor has left an anonymous volume on another node.
 ///
 /// Many images declare a volume that their program never writes. Such a volume ties no task to its node, so an update
-/// or a drain prepares the next task anywhere. But a program may first write when it stops, as Redis does. Its volume
-/// then follows the next task, whose node has the image and the room. An unwritten volume causes no move and no wait.
+/// or a drain prepares the next task anywhere. But a program may first write when it stops, as Redis does. The next
+/// task then returns to that node, if it fits there and needs no other image or mounts. Otherwise it might not start
+/// there, so the volume follows it. An unwritten volume causes no move and no wait.
 enum LateWrite {
     /// Store the cluster with this new move. No task uses the volume, so the move begins with its last round.
     case move(Cluster)
     /// The move is under way. It has the limits of every switch.
     case wait
-    /// The move has ended, or cannot be made. Replace the task by one on this node, which has the data.
+    /// The move has ended, cannot be made, or is not needed. Replace the task by one on this node, which has the data.
     case placeAgain(NodeID)
 
     /// Nil if the task can start.
@@ -45,10 +46,16 @@ enum LateWrite {
         let former = slot.last { $0.status.container != nil && $0.desiredState != .remove && $0.id != task.id }
         guard let home = former?.nodeID.flatMap({ tables.nodes[$0] }), home.id != node, home.isHeard else { return nil }
         let volumes = tables.unboundVolumes(of: task, on: home).filter { tables.ownVolume($0, on: home.id) != nil }
+        // A rollback of a changed constraint needs the data where it is.
+        guard let volume = volumes.first, let former, home.satisfies(task.spec.placement) else { return nil }
+        let fits = task.preferredNode == nil && tables.hasRoom(for: task, now: now, on: { $0.id == home.id })
         // One of several replicas also leaves a volume that the scheduler knows of, if its node cannot take the task.
-        guard let volume = volumes.first,
-            tie == .firm || task.preferredNode == nil && tables.hasRoom(for: task, now: now, on: { $0.id == home.id })
-        else { return nil }
+        guard tie == .firm || fits else { return nil }
+        let (new, old) = (task.spec.container, former.spec.container)
+        if fits, new.image == old.image, new.mounts == old.mounts, tie != .firm || tables.home(of: task) == home.id {
+            self = .placeAgain(home.id)
+            return
+        }
         guard move?.phase != .cancelled,
             var (cluster, next) = try? VolumeMoves.start(
                 volume, from: home.id, to: node, bytesPerSecond: 0, isForced: false, id: TransferID(using: &random),
@@ -61,8 +68,33 @@ enum LateWrite {
         }
         next = next.entering(.switching, at: now)
         (next.volumes, next.slots) = (Set(next.volumes + volumes).sorted(), Set(next.slots + [key]).sorted())
+        next.isOfDrain = home.spec.availability == .drain
         cluster.transfers = cluster.transfers.map { $0.id == next.id ? next : $0 }
         self = .move(cluster)
+    }
+}
+
+extension TransferPass {
+    /// Another attempt to move the anonymous volumes of a task that waits for this drained node; nil if none is due.
+    func retriedLateMove(from node: Node, _ random: inout SeededRandom) -> VolumeTransfer? {
+        for failed in transfers where failed.source == node.id && failed.phase == .cancelled && failed.isOfDrain {
+            let related = transfers.filter { $0.overlaps(failed) }
+            let tasks = failed.slots.flatMap(tables.tasks(in:)).filter(\.isActive)
+            guard related.count < OrchestrationLimits.drainMoveAttempts,
+                related.allSatisfy({ $0.phase == .cancelled && !$0.fault.isEmpty }), let task = tasks.first,
+                tasks.allSatisfy(\.isUnassigned), tables.home(of: task) == node.id,
+                failed.volumes.allSatisfy({ tables.ownVolume($0, on: node.id)?.isAnonymous == true })
+            else { continue }
+            let open = tables.nodes.sorted.filter { other in
+                other.isAvailable && other.satisfies(task.spec.placement)
+                    && !related.contains(where: other.hasAnyCopy)
+            }
+            guard let target = open.first(where: { $0.id != failed.target }) ?? open.first else { continue }
+            return VolumeTransfer(
+                id: TransferID(using: &random), volumes: failed.volumes, source: node.id, target: target.id,
+                phase: .copying, since: now, slots: failed.slots, isOfDrain: true)
+        }
+        return nil
     }
 }
 

@@ -277,6 +277,7 @@ struct TransferPass {
 
     /// Starts a move for each task that takes its volumes along, or stops the task if it has nowhere to go.
     private mutating func evacuate(_ node: Node, _ residents: Residents, _ random: inout SeededRandom) {
+        if hasRoom, let move = retriedLateMove(from: node, &random) { transfers.append(move) }
         for (task, volumes) in residents.tasks where task.nodeID == node.id && tables.takesVolumesAlong(task) {
             guard let group = residents.group(around: volumes) else { continue }
             var move = VolumeTransfer(

@@ -51,6 +51,14 @@ extension ClusterTables {
                 return isBare && isBarred(task, from: home) ? nil : home.id
             }
         }
+        // A task that runs without its predecessor's anonymous volume may have data to save when it stops.
+        if !service.dataLosses.isEmpty, task.spec.container.mounts.allSatisfy({ $0.folderName == nil }),
+            let last = lastContainer(in: TaskSlot(of: task)), last.isActive, last.status.state == .running,
+            let node = last.nodeID, nodes[node]?.isAvailable == true,
+            nodes[node]?.satisfies(task.spec.placement) == true
+        {
+            return node
+        }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
     }
 

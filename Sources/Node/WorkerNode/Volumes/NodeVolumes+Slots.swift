@@ -13,7 +13,7 @@ extension NodeVolumes {
                 name: name, content: identities.wasWritten(name) ? .written : content(of: name),
                 isOutlived: folders.isOutlived(name))
         }
-        return SlotVolumes(newestFirst: all)
+        return SlotVolumes(newestFirst: all) { claims.use(of: $0, besides: "") }
     }
 
     /// The slot's volume to inherit; nil if the container gets a new one.

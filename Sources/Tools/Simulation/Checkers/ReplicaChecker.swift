@@ -127,8 +127,8 @@ struct ReplicaChecker {
         let attempt = Attempt(service: task.serviceID, version: task.serviceVersion, node: node.id)
         if failures[attempt, default: 0] >= Self.mostFailures { return true }
         if node.status.state == .down, node.status.cause != .shutDown { return true }
-        // Replicas with only anonymous volumes do not wait for them, and a rebalance leaves them behind.
-        let isUnnamed = task.spec.volumeName == nil
+        // Several replicas with only anonymous volumes do not wait for them, and a rebalance leaves them behind.
+        let isUnnamed = task.spec.volumeName == nil && tables.services[task.serviceID]?.spec.mode != .replicated(1)
         if isUnnamed, task.preferredNode != nil, task.preferredNode != node.id { return true }
         if node.status.state == .ready, node.spec.availability == .active { return false }
         if isUnnamed { return true }

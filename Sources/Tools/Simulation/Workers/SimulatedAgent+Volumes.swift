@@ -37,6 +37,8 @@ extension SimulatedAgent {
 
     func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool { use(of: name, besides: own) != .unused }
 
+    func use(of name: String) -> SlotVolumes.Use { use(of: name, besides: nil) }
+
     private func use(of name: String, besides own: TaskID?) -> SlotVolumes.Use {
         let others = volumes.claims.filter { task, claim in
             guard task != own, claim.volumes.contains(where: { $0.name == name }), let container = containers[task]
@@ -186,7 +188,7 @@ extension SimulatedAgent {
     }
 
     private func slotVolumes(of task: ClusterTask, at target: String) -> SlotVolumes {
-        volumes.ofSlot("\(task.serviceName).\(task.slot)", of: task.serviceID, at: target)
+        volumes.ofSlot("\(task.serviceName).\(task.slot)", of: task.serviceID, at: target, use: use)
     }
 
     /// Marks the volumes of an ended container whose slot goes on with others.
@@ -200,7 +202,7 @@ extension SimulatedAgent {
         }
         for name in volumes.claims[task]?.names ?? [] {
             guard let folder = volumes.folders[name], folder.isAnonymous,
-                volumes.ofSlot(like: folder.volume).isOutlived(name, use: { use(of: $0, besides: task) })
+                volumes.ofSlot(like: folder.volume, use: use).isOutlived(name, use: { use(of: $0, besides: task) })
             else { continue }
             volumes.folders[name]?.isOutlived = true
         }

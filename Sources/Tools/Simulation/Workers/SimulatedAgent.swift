@@ -274,7 +274,9 @@ final class SimulatedAgent {
     }
 
     /// Updates the volumes in the node's description. The next report carries them.
-    func describeVolumes() { (description.volumes, description.removedVolumes) = (volumes.described, volumes.removed) }
+    func describeVolumes() {
+        (description.volumes, description.removedVolumes) = (volumes.described(use: use), volumes.removed)
+    }
 
     func reportVolumes() {
         guard let session, let volumes = description.volumes, volumes != toldVolumes else { return }

@@ -48,20 +48,23 @@ struct SimulatedVolumes {
     var sorted: [Folder] { folders.sorted { $0.key < $1.key }.map(\.value) }
 
     /// Nodes report an anonymous volume only once it is written, and only a slot's latest one as the slot's.
-    var described: [NodeVolume] {
+    func described(use: (String) -> SlotVolumes.Use) -> [NodeVolume] {
         let all = folders.values.filter {
             !$0.isAnonymous || $0.volume.copy != nil || $0.volume.data?.isWritten == true
         }
         return all.map { folder in
             var volume = folder.volume
             volume.copy?.refreshes = folder.refreshes
-            let isFormer = folder.isAnonymous && volume.copy == nil && ofSlot(like: volume).current != volume.name
+            let isFormer =
+                folder.isAnonymous && volume.copy == nil && ofSlot(like: volume, use: use).current != volume.name
             if isFormer { volume.usedBy = "" }
             return volume
         }.bounded
     }
 
-    func ofSlot(_ user: String, of service: ServiceID?, at target: String?) -> SlotVolumes {
+    func ofSlot(_ user: String, of service: ServiceID?, at target: String?, use: (String) -> SlotVolumes.Use)
+        -> SlotVolumes
+    {
         let own = sorted.filter {
             $0.volume.data?.target == target && $0.volume.service == service && $0.volume.usedBy == user
         }
@@ -71,11 +74,11 @@ struct SimulatedVolumes {
                 return .init(
                     name: folder.volume.name, content: folder.volume.data?.isWritten == true ? .written : unwritten,
                     isOutlived: folder.isOutlived)
-            })
+            }, use: use)
     }
 
-    func ofSlot(like volume: NodeVolume) -> SlotVolumes {
-        ofSlot(volume.usedBy, of: volume.service, at: volume.data?.target)
+    func ofSlot(like volume: NodeVolume, use: (String) -> SlotVolumes.Use) -> SlotVolumes {
+        ofSlot(volume.usedBy, of: volume.service, at: volume.data?.target, use: use)
     }
 
     mutating func keepAside(_ name: String) {

@@ -40,21 +40,66 @@ import Testing
         try cluster.report(0) { $0[written.name] = written }
     }
 
-    @Test(arguments: ["drain", "update", "constraint"])
-    mutating func theVolumeFollowsTheNextTask(change: String) throws {
+    @Test(arguments: [true, false]) mutating func theVolumeFollowsTheNextTask(isDrain: Bool) throws {
         let web = try deploy()
-        switch change {
-        case "drain": try cluster.set(0, .drain)
-        case "update": try cluster.update(web) { $0.task.forceUpdate += 1 }
-        default:
-            let constraint = try Constraint(parsing: "node.id==\(cluster.ids[1])")
-            try cluster.update(web) { $0.task.placement.constraints = [constraint] }
-        }
+        if isDrain { try cluster.set(0, .drain) } else { try cluster.update(web) { $0.task.container.image = "v2" } }
         try writeAtStop(web)
         try cluster.play(for: 30)
         #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [1] && cluster.phases.isEmpty)
         #expect(cluster.world.active(web).flatMap(\.volumeBindings).map(\.volume) == ["late-1"])
         #expect(try cluster.world.stored(web).dataLosses == [])
+    }
+
+    @Test mutating func aTaskThatNeedsNothingNewReturnsToTheVolume() throws {
+        let web = try deploy()
+        try cluster.update(web) { $0.task.forceUpdate += 1 }
+        try writeAtStop(web)
+        try cluster.play { !$0.phases.isEmpty }
+        #expect(cluster.places(web) == [0] && cluster.phases.isEmpty)
+    }
+
+    @Test mutating func aChangedConstraintLeavesTheVolumeAndSaysSo() throws {
+        let web = try deploy()
+        let constraint = try Constraint(parsing: "node.id==\(cluster.ids[1])")
+        try cluster.update(web) { $0.task.placement.constraints = [constraint] }
+        try writeAtStop(web)
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [0])
+        #expect(try cluster.world.stored(web).dataLosses.map(\.volume) == ["late-1"])
+    }
+
+    @Test mutating func aDrainTriesAFailedMoveAgain() throws {
+        let web = try deploy()
+        cluster.copyLimit = .caughtUp
+        try cluster.set(0, .drain)
+        try writeAtStop(web)
+        try cluster.play(for: 660, step: 60) { $0.phases.contains(.cancelled) }
+        try #require(cluster.phases == [.cancelled])
+        cluster.copyLimit = .final
+        try cluster.play(for: 30)
+        #expect(cluster.places(web) == [1] && cluster.originals("late-1") == [1])
+    }
+
+    @Test(arguments: [0, 1]) mutating func startFirstNamesTheLossAndGoesOnWithTheRunningTask(node: Int) throws {
+        let web = try deploy { $0.update.order = .startFirst }
+        if node == 0 { try cluster.set(1, .pause) }
+        try cluster.update(web) { $0.task.forceUpdate += 1 }
+        try cluster.play(for: 30)
+        try #require(cluster.places(web) == [node])
+        var left = volume(of: web)
+        left.usedAt = cluster.world.now
+        try cluster.report(0) { $0[left.name] = left }
+        try cluster.play()
+        // The node gives the slot the volume of the task that runs on.
+        if node == 0 { try cluster.report(0) { $0[left.name]?.usedBy = "" } }
+        try cluster.play()
+        let stored = try cluster.world.stored(web)
+        #expect(stored.recentLosses(at: cluster.world.now).map { $0.text.contains("`order: stop-first`") } == [true])
+        #expect(stored.volumeBindings == [])
+        try cluster.update(web) { $0.task.forceUpdate += 1 }
+        try cluster.settle()
+        let next = try #require(cluster.world.active(web).first { $0.awaitsPredecessor })
+        #expect(next.nodeID == cluster.ids[node] && next.volumeBindings == [])
     }
 
     @Test mutating func itFollowsTheMoveOfANamedVolumeToo() throws {
@@ -75,7 +120,7 @@ import Testing
     @Test mutating func theTaskWaitsForTheMoveAndReturnsToTheDataIfThatFails() throws {
         let web = try deploy()
         cluster.copyLimit = .caughtUp
-        try cluster.update(web) { $0.task.forceUpdate += 1 }
+        try cluster.update(web) { $0.task.container.image = "v2" }
         try writeAtStop(web)
         try cluster.play(for: 30)
         #expect(cluster.places(web) == [nil] && cluster.phases == [.switching])
@@ -89,7 +134,7 @@ import Testing
             $0.mode = .replicated(2)
             $0.update.parallelism = 2
         }
-        if isUpdate { try cluster.update(web) { $0.task.forceUpdate += 1 } } else { try cluster.set(0, .drain) }
+        if isUpdate { try cluster.update(web) { $0.task.container.image = "v2" } } else { try cluster.set(0, .drain) }
         try writeAtStop(web)
         try cluster.play(for: 30)
         #expect(cluster.places(web).first == 1 && cluster.originals("late-1") == [isUpdate ? 1 : 0])

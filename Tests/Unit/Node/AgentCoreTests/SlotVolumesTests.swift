@@ -28,6 +28,15 @@ import Testing
         #expect(!written.outdates("own") { _ in .writer }, "it would get a third volume")
     }
 
+    @Test func theSlotHasTheVolumeOfARunningTaskThatHasOutlivedTheWriter() {
+        let entries: [SlotVolumes.Entry] = [
+            .init(name: "running", content: .empty, isOutlived: false),
+            .init(name: "saved", content: .written, isOutlived: true),
+        ]
+        #expect(SlotVolumes(newestFirst: entries) { $0 == "running" ? .writer : .unused }.current == "running")
+        #expect(SlotVolumes(newestFirst: entries).current == "saved")
+    }
+
     @Test func ofTwoTasksThatOverlapTheOneThatRunsOnHasTheSlotsData() {
         let both: KeyValuePairs<String, SlotVolumes.Content> = ["newer": .written, "older": .written]
         #expect(slot(both).isOutlived("newer") { $0 == "older" ? .writer : .unused })

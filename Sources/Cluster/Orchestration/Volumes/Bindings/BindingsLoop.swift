@@ -40,13 +40,13 @@ public struct BindingsLoop: ControlLoop {
                 users = known
                 guard
                     service.hasVolumes || known.services.contains(id) || !known.index.orphans.isEmpty
-                        || service.spec.isSticky
+                        || service.spec.isSticky || tables.handsOnVolumes(service)
                 else { continue }
                 var pass = BindingPass(tables: tables, service: service, users: known, now: now)
                 (service.volumeBindings, tasks) = (pass.run(), pass.changedTasks)
                 watched[id] = pass.names.union(service.volumeBindings.map(\.volume))
                 losses.note(pass.lost, replacedBy: service.volumeBindings)
-                if known.services.contains(id) { losses.noteFirstWrites(besides: service.volumeBindings) }
+                if tables.handsOnVolumes(service) { losses.noteFirstWrites(besides: service.volumeBindings) }
                 losses.noteUnreportedWrites()
                 if pass.names.contains(where: { known.index.byName[$0]?.contains(where: \.isOffered) == true }) {
                     checkedFormat = nil

@@ -43,6 +43,15 @@ struct DataLosses {
             guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), own.allSatisfy({ $0.identity.generation == 0 }),
                 !running.isEmpty
             else { continue }
+            // The node reports no slot for the volume of a task that its successor has outlived.
+            for left in node.volumes
+            where service.spec.mode == .replicated(1) && task.status.container != nil && left.service == service.id
+                && left.usedBy.isEmpty && left.usedAt >= task.meta.createdAt
+                && tables.ownVolume(left.name, on: node.id).map({ $0.isAnonymous && $0.hasData }) == true
+                && running.allSatisfy({ $0.volumeBindings.isEmpty && $0.meta.createdAt > task.meta.createdAt })
+            {
+                note(left.name, of: task.slot, on: node.id, since: task.meta.createdAt)
+            }
             // Replicas that are scaled down have no bindings yet. Their nodes have handed the volumes on.
             if own.isEmpty, running.contains(where: { $0.nodeID == node.id }) { continue }
             for left in tables.volumeNames(of: task, on: node).compactMap({ tables.ownVolume($0, on: node.id) })
@@ -134,7 +143,12 @@ extension Service {
                 ? "whatever it may have written to its \(loss.isFolder ? "bound folder" : "anonymous volume") at \(loss.volume)"
                 : "the data that volume \(loss.volume) had"
             let subject = spec.mode.isJob ? "\(spec.name) has run" : "\(spec.name).\(loss.slot) has gone on"
-            return (loss.time, "\(subject) without \(data) on \(place)")
+            let isOverlap =
+                spec.update.order == .startFirst && !loss.isUnreported && !loss.isFolder && !loss.hostname.isEmpty
+                && spec.task.container.mounts.allSatisfy { $0.folderName == nil }
+            let remedy =
+                isOverlap ? ". To keep what a task saves at its stop, set `order: stop-first` or name the volume" : ""
+            return (loss.time, "\(subject) without \(data) on \(place)\(remedy)")
         }
     }
 }

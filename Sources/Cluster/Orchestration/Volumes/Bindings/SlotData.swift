@@ -134,6 +134,12 @@ private struct SlotPass {
     private func withAssigned(_ stored: [VolumeBinding]) -> [VolumeBinding] {
         guard let node else { return stored }
         return stored.compactMap { binding -> VolumeBinding? in
+            // The task has started beside its predecessor, whose volume the node no longer gives to the slot.
+            if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil, binding.node == node,
+                let left = rule.usable(binding.volume, on: node), left.isAnonymous, left.volume.usedBy.isEmpty
+            {
+                return nil
+            }
             // The task was placed as one of several replicas, or before the first report, and has its own data by now.
             if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil,
                 let used =
