@@ -81,7 +81,8 @@ package enum DrainNotice {
             let exception = writers.isEmpty ? "" : "; that can damage the data of \(names(writers))"
             lines.append(
                 "interrupted until the next task serves: \(names(interrupted)) "
-                    + "(with `service update --update-order start-first`, tasks start elsewhere first\(exception))")
+                    + "(with `service update --update-order start-first`, tasks start elsewhere first, "
+                    + "without what the old ones save at their stop\(exception))")
         }
         if !moves.isEmpty {
             let texts = moves.map { move in

@@ -37,6 +37,8 @@ import Testing
         tasks.append(try task(of: "waits", "pending"))
         let text = try #require(DrainNotice.text(tasks, services))
         #expect(text.hasPrefix("interrupted until the next task serves: db, pair, web (with ") && !text.contains("\n"))
+        // An image's volume is not in the spec, so each service may have one.
+        #expect(text.hasSuffix("without what the old ones save at their stop)"))
         #expect(DrainNotice.text([], services) == nil)
     }
 
