@@ -12,8 +12,8 @@ public struct StatusOutbox: Sendable {
     /// When to call ``take(now:)`` again, even without a new status.
     public var nextWakeUp: Instant? { passing.values.lazy.map(\.due).min() }
 
-    /// - Parameter isOfJob: whether the task belongs to a job. Its start is reported at once, because that report keeps
-    ///   it from running twice after a power failure.
+    /// - Parameter isOfJob: whether the task belongs to a job. Its start is reported at once, so that the managers know
+    ///   of it if the node is lost.
     public mutating func add(_ status: TaskStatus, of id: TaskID, isOfJob: Bool, now: Instant) {
         let due = passing.removeValue(forKey: id)?.due
         if status.isPassing, !(isOfJob && status.state == .starting) {

@@ -56,6 +56,9 @@ public struct TaskRecord: Hashable, Sendable {
         }
     }
 
+    /// Whether the record must survive a power cut. Otherwise a job whose start the managers have missed would run twice.
+    public var isDurable: Bool { task.isOfJob && phase == .starting && !isMutant("JOB_START_UNSYNCED") }
+
     var isWantedRunning: Bool { task.desiredState <= .running && !isForgotten }
 
     /// Resets a task that never ran. It starts over once the managers resend its dependencies.

@@ -316,7 +316,10 @@ extension Simulation {
     }
 
     private func problem(of service: Service, _ tables: ClusterTables) -> String? {
-        let active = tables.tasks(of: service.id).filter { $0.desiredState <= .running }
+        let all = tables.tasks(of: service.id).filter { $0.desiredState <= .running }
+        // A replica that waits for room keeps its old version as a fallback until the new one has been prepared.
+        let waiting = Set(all.filter { $0.nodeID == nil && $0.awaitsPredecessor }.map { TaskSlot(of: $0) })
+        let active = all.filter { $0.nodeID != nil || $0.awaitsPredecessor || !waiting.contains(TaskSlot(of: $0)) }
         let wanted: Int
         switch service.spec.mode {
         case .replicated(let replicas): wanted = Int(replicas)

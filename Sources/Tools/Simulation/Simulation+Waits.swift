@@ -166,6 +166,10 @@ extension Simulation {
         let gone = (left + lostPlaces(of: mount.database)).filter {
             $0.folder.content.origin == origin ?? $0.folder.content.origin
         }
+        // The removal of a copy that took over by force says nothing about the writes on the node of the last task.
+        let last = tables.tasks(in: TaskSlot(of: task)).filter { $0.status.container != nil }
+            .max { $0.meta.createdAt < $1.meta.createdAt }
+        if gone.contains(where: { $0.node == last?.nodeID && isAway($0.node, tables) }) { return true }
         let isGivenUp = gone.contains { node, folder in
             isInTouch(node) && agent(node)?.volumes.removed.contains { $0 == folder.identity } == true
         }

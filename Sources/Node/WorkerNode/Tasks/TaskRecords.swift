@@ -32,8 +32,8 @@ final class TaskRecords: Sendable {
 
     func write(_ record: TaskRecord) throws {
         do {
-            // No fsync: a power failure ends the container, and the managers know the task's last state.
-            try File.replace("\(folder)/\(record.task.id)", with: record.encoded, isDurable: false)
+            // Most need no fsync: a power failure ends the container, and the managers know the task's last state.
+            try File.replace("\(folder)/\(record.task.id)", with: record.encoded, isDurable: record.isDurable)
         } catch { throw Failure(.internal, "cannot write the task's record: \(error)") }
     }
 

@@ -102,7 +102,10 @@ struct HandoverChecker {
         if others.isEmpty { return }
         // A successor that is still `new` with an error may be waiting for the old task's address.
         let isDue = others.contains { $0.status.state >= .ready || $0.status.state == .new && !$0.status.error.isEmpty }
-        guard isDue else {
+        // One with a new volume gets its node only after the move that stops the old task.
+        let isMoving = tables.transfers.contains { $0.phase == .switching && $0.slots.contains(.init(of: new)) }
+        let hasNewMounts = others.contains { $0.nodeID == nil && $0.spec.container.mounts != new.spec.container.mounts }
+        guard isDue || isMoving && hasNewMounts else {
             throw .safety("task \(new.id) serves and is to stop, and the next one of its slot is not ready to start")
         }
         coverage.note(.servingTaskRelieved)

@@ -120,7 +120,7 @@ final class SimulatedAgent {
         for id in containers.keys.sorted() {
             if world.chance.percent(50) { containers[id] = nil } else { containers[id]?.state = .exited(255) }
         }
-        // Records are not synced: a power loss reverts the most recent ones.
+        // Most records are not synced: a power loss reverts the most recent ones.
         for (id, record) in records where isUnsynced(record) {
             records[id] = earlierRecords[id]
             world.coverage.note(.agentRecordLost)
@@ -139,7 +139,7 @@ final class SimulatedAgent {
     }
 
     private func isUnsynced(_ record: TaskRecord) -> Bool {
-        record.status.timestamp + SimulatedAgent.unsynced >= wallClock
+        !record.isDurable && record.status.timestamp + SimulatedAgent.unsynced >= wallClock
     }
 
     func cutOff(until time: Microseconds) {
