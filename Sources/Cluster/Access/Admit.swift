@@ -194,7 +194,7 @@ private struct ChangeReview {
         case .deployment(let deployment): deployment.stack
         case .revision(let revision):
             switch revision.subject {
-            case .stack(let name): name
+            case .stack(let name), .files(let name): name
             case .service(let id): tables.services[id]?.spec.stack
             case .deployment(let id): tables.deployments[id]?.stack
             }

@@ -3,7 +3,7 @@ public import Primitives
 public enum RevisionTag: Sendable {}
 public typealias RevisionID = Identifier<RevisionTag>
 
-/// A past spec of a service or stack, kept for inspection and rollback, or a part of a deployment's plan.
+/// A past spec of a service or stack, kept for inspection and rollback, a part of a deployment's plan, or kept files.
 ///
 /// It refers to secrets, configs and networks by id, and holds none of their content.
 public struct Revision: Hashable, Sendable {
@@ -14,14 +14,18 @@ public struct Revision: Hashable, Sendable {
         case stack(String)
         /// A part of the deployment's ``Revision/plan``.
         case deployment(DeploymentID)
+        /// The ``Revision/written`` files of this stack, or the reference to the ``Revision/files`` that it had when it
+        /// was removed.
+        case files(String)
     }
 
     public var id: RevisionID
     public var meta: Meta
-    public var subject: Subject { deployment.map(Subject.deployment) ?? history }
+    public var subject: Subject { deployment.map(Subject.deployment) ?? (filesOf.isEmpty ? history : .files(filesOf)) }
     /// A plan is in the history of no stack: the field numbers of the `oneof` leave no room for a third case.
     private var history: Subject
     private var deployment: DeploymentID?
+    private var filesOf = ""
     /// Counts up from 1.
     public var number: UInt64
     /// When this revision took effect.
@@ -40,6 +44,8 @@ public struct Revision: Hashable, Sendable {
     public var procedures: [ServiceProcedure] = []
     /// The plan's settings are in its first part.
     public var plan: DeploymentPlan?
+    public var files: FilesReference?
+    public var written: WrittenFiles?
 
     public init(
         id: RevisionID, meta: Meta = Meta(), subject: Subject, number: UInt64, since: Timestamp,
@@ -47,7 +53,11 @@ public struct Revision: Hashable, Sendable {
     ) {
         self.id = id
         self.meta = meta
-        if case .deployment(let id) = subject { (history, deployment) = (.stack(""), id) } else { history = subject }
+        switch subject {
+        case .deployment(let id): (history, deployment) = (.stack(""), id)
+        case .files(let stack): (history, filesOf) = (.stack(""), stack)
+        case .service, .stack: history = subject
+        }
         self.number = number
         self.since = since
         self.services = services
@@ -74,6 +84,10 @@ extension Revision: StructMessage {
         try coder.field(12, "deployment", &deployment)
         try coder.field(13, "plan", &plan)
         try coder.field(14, "is_partial", &isPartial)
+        try coder.field(15, "files", &files)
+        try coder.field(16, "files_of", &filesOf)
+        try coder.field(17, "written", &written)
+        coder.uses(.keptFile, if: !filesOf.isEmpty)
         coder.uses(.deployment, if: isPartial)
         coder.uses(.revision, if: true)
         coder.uses(.failedRevision, if: !failed.isEmpty)
@@ -85,7 +99,7 @@ extension Revision.Subject: Choice {
         switch self {
         case .service(let id): coder.write(3, id)
         case .stack(let name): coder.write(4, name)
-        case .deployment: coder.write(4, "")
+        case .deployment, .files: coder.write(4, "")
         }
     }
 

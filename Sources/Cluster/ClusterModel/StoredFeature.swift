@@ -128,6 +128,10 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// ``KitDump``, which an older leader would not run.
     case kitDump
     case joinedWriter
+    /// ``StackRecord/stoppedAt`` and ``StackRecord/startedAt``.
+    case stackStop
+    /// ``WrittenFiles`` and ``FilesReference``.
+    case keptFile
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -144,7 +148,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
-        case .startStep, .kitDump, .joinedWriter: EngineVersion(0, 9, 0)
+        case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .folderSwitch: EngineVersion(0, 9, 0)
@@ -199,6 +203,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .bindRecursion: "a bind with an option for the mounts below its folder"
         case .startStep: "a service with pre_start"
         case .joinedWriter: "a service that may be another one by a new name"
+        case .stackStop: "the stop of a stack"
+        case .keptFile: "a kept file of a stack"
         case .kitDump: "a command before the backups of a recovery kit"
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"

@@ -63,6 +63,8 @@ public struct PlanRequest: Codable, Sendable {
     public var StartsEmpty: Bool?
     /// The steps, warnings and log so far, which the leader continues.
     public var Report: DeploymentReport?
+    /// The files that the stack is to keep.
+    public var Files: KeptFiles?
 
     public init(_ plan: DeploymentPlan) {
         Services = plan.services.map(Step.init)

@@ -1,4 +1,4 @@
-import AccessSchema
+package import AccessSchema
 package import ClusterModel
 package import DockerSchema
 package import SwarmClient
@@ -24,6 +24,29 @@ extension EngineClient {
         return try await newer {
             try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
         }.Number
+    }
+
+    /// Has no files if the daemon is too old to keep any.
+    ///
+    /// - Parameter revision: nil for the current files, or the last ones of a removed stack.
+    package func keptFiles(ofStack name: String, revision: UInt64? = nil) async throws -> KeptFilesView {
+        do {
+            return try await post(["stacks", name, "files", "read"], revision.map { [("revision", String($0))] } ?? [])
+        } catch let failure as CommandFailure where failure.isUnknownRoute {
+            return KeptFilesView()
+        }
+    }
+
+    /// Deletes the files that a removed stack has left. A stack with services keeps its files.
+    ///
+    /// - Returns: whether there were any.
+    package func removeLastFiles(ofStack name: String) async throws -> Bool {
+        do {
+            try await send("DELETE", ["stacks", name, "files"])
+            return true
+        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
+            return false
+        }
     }
 
     /// The hooks and conditions of the stack's services; empty if the cluster keeps no revisions.

@@ -20,6 +20,10 @@ public struct StackRecord: Hashable, Sendable {
     public var variables: [String: String] = [:]
     /// The names of the ``variables`` whose values no administrator has set; sorted.
     public var deployerVariables: [String] = []
+    /// Set while the stack is stopped.
+    public var stoppedAt: Timestamp?
+    /// When its last stop ended.
+    public var startedAt: Timestamp?
 
     public init(id: StackID, name: String) {
         self.id = id
@@ -42,6 +46,9 @@ extension StackRecord: StructMessage {
         try coder.list(9, "deployer_variables", &deployerVariables)
         coder.uses(.stackVariable, if: !variables.isEmpty || !deployerVariables.isEmpty)
         try coder.field(12, "maintenance", &maintenance)
+        try coder.field(13, "stopped_at", &stoppedAt)
+        try coder.field(14, "started_at", &startedAt)
+        coder.uses(.stackStop, if: stoppedAt != nil || startedAt != nil)
         coder.uses(.access, if: policy != nil)
         coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty || !previewAgeKey.isEmpty)
     }

@@ -128,6 +128,8 @@ public struct StoredDeployment: Hashable, Sendable {
     public var isOfImageUpdate = false
     /// The new image of an update, for messages.
     public var image = ""
+    /// The files that came with its plan.
+    public var files: FilesReference?
 
     public init(id: DeploymentID, stack: String, author: Author) {
         (self.id, self.stack, self.author) = (id, stack, author)
@@ -218,6 +220,9 @@ public enum DeploymentLimits {
     public static let planBytesPerStack = 32 << 20
     /// For the hooks and conditions of one revision.
     public static let procedureBytes = 128 << 10
+    /// For the kept files of one revision, and for all those of a deployer's stacks. A deployment beyond them keeps none.
+    public static let keptFileBytes = 1 << 20
+    public static let keptFileBytesPerDeployer = 64 << 20
     public static let nameBytes = 128
     public static let subjectBytes = 256
     public static let messageBytes = 8192
@@ -279,6 +284,7 @@ extension StoredDeployment: StructMessage {
         try coder.field(24, "has_plan", &hasPlan)
         try coder.list(25, "events", &events)
         try coder.field(26, "retries", &retries)
+        try coder.field(27, "files", &files)
         try coder.field(210, "is_of_image_update", &isOfImageUpdate)
         coder.uses(.imageUpdate, if: isOfImageUpdate)
         try coder.field(211, "image", &image)

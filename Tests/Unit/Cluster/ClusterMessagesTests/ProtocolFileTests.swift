@@ -119,6 +119,8 @@ import Testing
         Checked("DeploymentPlan", DeploymentPlan.self), Checked("DeploymentEvent", DeploymentEvent.self),
         Checked("PlannedService", PlannedService.self), Checked("PlannedHook", PlannedService.Hook.self),
         Checked("PlannedDependency", PlannedService.Dependency.self),
+        Checked("WrittenFiles", WrittenFiles.self), Checked("WrittenFiles.File", WrittenFiles.File.self),
+        Checked("FilesReference", FilesReference.self),
         Checked("DeploymentChange", StoredDeployment.ServiceChange.self),
         Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
         Checked("DataLoss", DataLoss.self), Checked("BoundFolder", BoundFolder.self),
