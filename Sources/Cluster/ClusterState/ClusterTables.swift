@@ -241,6 +241,8 @@ extension ClusterTables {
             self.index = index
             return .failure(error)
         }
+        // Collected here, because no proposer knows of a concurrent reference.
+        for files in unusedFiles(after: changes) { remove(.revision(files)) }
         if transaction.countsAsRemoval, !transaction.predatesRemovalCount { self.lastRemoval = index }
         self.index = index
         return .success(changes)

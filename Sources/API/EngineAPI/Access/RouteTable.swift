@@ -121,6 +121,14 @@ extension StackVariableRoute {
     }
 }
 
+extension KeptFileRoute {
+    var access: RouteAccess {
+        switch self {
+        case .read(let name), .remove(let name): .deploy(.stack(name))
+        }
+    }
+}
+
 extension StackKeyRoute {
     var access: RouteAccess {
         switch self {

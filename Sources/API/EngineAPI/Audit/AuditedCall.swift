@@ -64,6 +64,8 @@ struct AuditedCall: Hashable {
         case (.post, "stacks", 3, "restore") where !query.flag("dry-run"), (.delete, "stacks", 3, "restore"):
             self.init("stack restore", on: path[1], stack: path[1])
         case (.post, "stacks", 4, "unwrap"): self.init("decrypt", on: path[1], stack: path[1])
+        case (.post, "stacks", 4, "read"): self.init("stack files read", on: path[1], stack: path[1])
+        case (.delete, "stacks", 3, "files"): self.init("stack files remove", on: path[1], stack: path[1])
         case (.post, "stacks", 4, "values"): self.init("stack env read", on: path[1], stack: path[1])
         default: return nil
         }

@@ -25,9 +25,12 @@ extension EngineAPI {
         if !deployment.hasPlan {
             try await draft.prepare(request.Services)
             let lasting = draft.lastingWarnings
+            let specs = draft.tables.services(ofStack: stack).map(\.spec) + draft.plan.services.compactMap(\.hook?.job)
+            let files = try await keep(request.Files, deploying: specs, for: deployment)
             try await store(draft.plan, for: deployment) { deployment in
                 // A local account and a user may have the same name. The plan was checked for the caller.
                 (deployment.user, deployment.isOfAdministrator) = (caller.user, caller.isAdministrator)
+                deployment.files = files
                 if let notes { (deployment.steps, deployment.log) = (notes.steps, notes.log) }
                 deployment.warn((notes?.warnings ?? []) + lasting)
             }

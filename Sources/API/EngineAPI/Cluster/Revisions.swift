@@ -90,6 +90,13 @@ extension EngineAPI {
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             var history = RevisionHistory(ofStack: name, in: tables, now: now)
             try keep(procedures, in: &history, ofStack: name, in: tables)
+            // A deployment sends its procedures at its end, and none when it saves the point of return.
+            let own = deploymentID.flatMap { DeploymentID($0) }.flatMap { tables.deployments[$0] }
+            if let own, own.stack == name, own.author.name == caller.author.name, !procedures.isEmpty,
+                own.events.contains(where: { $0.kind == .finished })
+            {
+                history.keepFiles(of: own, in: tables)
+            }
             number = history.entries.last?.number ?? 0
             return StackRollback.steps(
                 services: [], history: history.changes(in: tables, id: freshRevisionID), in: tables)
@@ -145,12 +152,7 @@ extension EngineAPI {
     /// revisions are deleted, so that a failed deployment cannot become a rollback target. With `own`, only the
     /// changes of the request's deployment are undone.
     fileprivate func stackRollback(_ name: String, _ exchange: Exchange) async throws -> Response {
-        let asked = try exchange.query["to"].map { text throws(Failure) in
-            guard let number = UInt64(text) else {
-                throw Failure(.invalidArgument, "to: \"\(text)\" is not the number of a revision")
-            }
-            return number
-        }
+        let asked = try exchange.revisionNumber("to")
         let forgets = exchange.query.flag("forget")
         let now = cluster.now()
         let before = try await managerTables()
@@ -180,6 +182,7 @@ extension EngineAPI {
                     future.lastingServices(ofStack: name).map(\.spec), since: now,
                     author: tables.storedAuthor(caller, ofStack: name, now: now))
                 history.restoreProcedures(of: target)
+                history.restoreFiles(of: target)
             }
             plan = (target, history)
             return StackRollback.steps(
@@ -263,6 +266,16 @@ extension EngineAPI {
         let tables = try await managerTables()
         if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
         return tables
+    }
+}
+
+extension Exchange {
+    func revisionNumber(_ parameter: String) throws(Failure) -> UInt64? {
+        guard let text = query[parameter] else { return nil }
+        guard let number = UInt64(text) else {
+            throw Failure(.invalidArgument, "\(parameter): \"\(text)\" is not the number of a revision")
+        }
+        return number
     }
 }
 

@@ -111,7 +111,8 @@ extension Service: UpdatableKind {
             let update = try write.update(of: service, in: tables, now: now, revision: api.freshRevisionID)
             effects = api.updateWarnings(from: service, to: update.service, in: tables, now: now)
             wanted = update.service
-            return update.changes
+            return update.changes.isEmpty
+                ? [] : update.changes + api.supersedeFiles(by: body.value, exchange, in: tables)
         }
         if written == nil { try await api.noteUnchanged(write, of: current.id, at: version) }
         // `swarmctl` and `docker stack deploy` resolve tags unless their user declines, and warn if they cannot.
@@ -131,9 +132,10 @@ extension Service: UpdatableKind {
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             let history = keepsHistory || service.isCommand ? [] : tables.revisions(goingWith: service)
+            let files = keepsHistory || service.isCommand ? [] : api.lastFiles(goingWith: service, in: tables)
             removedStack = history.isEmpty ? nil : service.spec.stack
             return ([service] + tables.commands(of: service.id)).map { Change.delete(.service($0.id), version: nil) }
-                + history
+                + files + history
         }
         // Docker's client removes a stack service by service.
         if let removedStack, api.deploymentID == nil {
@@ -178,6 +180,7 @@ extension EngineAPI {
         let written = try await self.write(picksName: picksName) { tables in
             if picksName { write.spec.name = ServiceName.free(for: write.spec.task.container.image, in: tables) }
             return try write.creation(id, in: tables, now: now, revision: freshRevisionID)
+                + supersedeFiles(by: body.value, exchange, in: tables)
         }
         return try Reply.json(
             Docker.Created(ID: id.description, Warnings: warnings, Version: written).adding(delays), status: .created)

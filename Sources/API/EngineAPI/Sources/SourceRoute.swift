@@ -152,24 +152,29 @@ extension EngineAPI {
 
     /// Changes a stack's record, which exists only while it holds something. The route's access is the whole check, so
     /// the write needs no admission.
-    func changeRecord(ofStack name: String, _ change: (inout StackRecord, ClusterTables) throws -> Void) async throws {
+    ///
+    /// - Parameter others: further changes for the same transaction.
+    func changeRecord(
+        ofStack name: String, others: (ClusterTables) -> [Change] = { _ in [] },
+        _ change: (inout StackRecord, ClusterTables) throws -> Void
+    ) async throws {
         try await keepingRecord(of: caller).write(picksName: true) { tables in
             let stored = tables.stack(named: name)
             var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: name)
             let former = record
             try change(&record, tables)
             record.source?.dropUnreadable(in: tables)
-            if record == former { return [] }
+            if record == former { return others(tables) }
             guard stored != nil else {
                 try EngineAPI.checkName(ofStack: name)
-                return [.create(.stack(record))]
+                return [.create(.stack(record))] + others(tables)
             }
             var empty = StackRecord(id: record.id, name: name)
             empty.meta = record.meta
             return [
                 record == empty
                     ? .delete(.stack(record.id), version: record.meta.version) : .update(.stack(record), bySpec: false)
-            ]
+            ] + others(tables)
         }
     }
 

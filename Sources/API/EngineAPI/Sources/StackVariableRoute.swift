@@ -38,7 +38,9 @@ enum StackVariableRoute: SubjectRoute {
             let change = try await exchange.body(StackVariableChange.self).value
             var list = StackVariableList(Names: [], Overridden: [])
             var repeatsPush = false
-            try await api.changeRecord(ofStack: name) { record, tables in
+            let names: [String] = Array((change.Values ?? [:]).keys) + (change.Remove ?? [])
+            let replace: (ClusterTables) -> [Change] = { $0.changes(replacingKeptValues: names, ofStack: name) }
+            try await api.changeRecord(ofStack: name, others: replace) { record, tables in
                 if record.variables.isEmpty { try api.checkRoomForVariables(in: tables) }
                 let step = try record.apply(
                     change, byAdministrator: api.caller.isAdministrator, in: tables, now: api.cluster.now())

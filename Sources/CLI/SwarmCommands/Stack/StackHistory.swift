@@ -1,5 +1,6 @@
 import AccessSchema
 import ArgumentParser
+import ClusterModel
 package import DockerSchema
 import Glibc
 import Primitives
@@ -14,15 +15,57 @@ struct StackHistory: EngineCommand {
 
             EXAMPLES
               swarmctl stack history shop
+              swarmctl stack history --diff 4 shop       # what revision 4 changed in the files
+              swarmctl stack history --diff 2..4 shop
               swarmctl stack rollback --to 3 shop
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
+    @Option(
+        help: ArgumentHelp(
+            "Show how the kept files of a revision differ from those of the one before, or of FROM",
+            valueName: "[from..]revision"))
+    var diff: String?
     @OptionGroup var stack: StackArgument
+
+    func validate() throws {
+        guard diff != nil else { return }
+        _ = try comparedRevisions()
+        if output.format != nil || output.quiet {
+            throw ValidationError("--diff prints text: leave out --format and --quiet")
+        }
+    }
+
+    private func comparedRevisions() throws -> (from: UInt64, to: UInt64) {
+        let numbers: [UInt64] = (diff ?? "").split(separator: "..", omittingEmptySubsequences: false)
+            .map { UInt64($0) ?? 0 }
+        guard let last = numbers.last, numbers.count <= 2, !numbers.contains(0) else {
+            throw ValidationError("--diff \(diff ?? ""): name a revision, such as 4, or two, such as 2..4")
+        }
+        return (numbers.count == 2 ? numbers[0] : last - 1, last)
+    }
+
+    private func files(of name: String, at revision: UInt64, _ engine: EngineClient) async throws -> WrittenFiles {
+        if revision == 0 { return WrittenFiles() }
+        let view = try await engine.keptFiles(ofStack: name, revision: revision)
+        if let files = view.Files { return try files.written() }
+        let reason = view.Withheld ? "has files that only an administrator gets" : "has no kept files"
+        throw CommandFailure(
+            "revision \(revision) of stack \(name) \(reason): `swarmctl stack history \(name)` shows the changed settings"
+        )
+    }
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
+        if diff != nil {
+            let (from, to) = try comparedRevisions()
+            let new = try await files(of: name, at: to, engine)
+            let lines = TextDifference.lines(from: try await files(of: name, at: from, engine), to: new)
+            if lines.isEmpty { Console.error("Revisions \(from) and \(to) have the same files") }
+            for line in lines { Console.line(line) }
+            return
+        }
         try await RevisionListing.print(
             try await engine.newer { try await engine.get(["stacks", name, "revisions"]) }, engine, output)
     }

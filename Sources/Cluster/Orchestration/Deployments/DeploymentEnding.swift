@@ -155,6 +155,7 @@ struct DeploymentEnding {
         guard isDue, queue.newer(than: deployment).isEmpty, queue.ahead(of: deployment) == nil else { return [] }
         var history = RevisionHistory(ofStack: deployment.stack, in: tables, now: now)
         history.keep(tables.plan(of: deployment)?.services.compactMap(\.procedure) ?? [])
+        history.keepFiles(of: deployment, in: tables)
         return history.changes(in: tables) { RevisionID(using: &random) }
     }
 

@@ -103,6 +103,7 @@ extension DeploymentQueue {
             (report.user, report.isOfAdministrator) = (nil, false)
         }
         (report.retries, report.rollsBack, report.timeout) = (former.id, former.rollsBack, former.timeout)
+        report.files = former.files
         report.steps = former.steps.filter { [.service, .removal].contains($0.kind) }
             .map { StoredDeployment.Step($0.kind, $0.subject) }
         for index in plan.services.indices {

@@ -19,6 +19,7 @@ public struct RevisionHistory: Sendable {
         public var author: Author?
         /// Ordered by name.
         public var procedures: [ServiceProcedure] = []
+        public var files: FilesReference?
 
         /// A stack's initial state, without services.
         public static let beginning = Entry(number: 0, since: .zero, services: [])
@@ -44,7 +45,7 @@ public struct RevisionHistory: Sendable {
                 Entry(
                     number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name },
                     failed: Set(revision.failed), isPartial: revision.isPartial, author: revision.author,
-                    procedures: revision.procedures))
+                    procedures: revision.procedures, files: revision.files))
         }
         entries.reverse()
     }
@@ -58,6 +59,8 @@ public struct RevisionHistory: Sendable {
         var entry = Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services, author: author)
         entry.procedures = (entries.last?.procedures ?? []).filter { own in services.contains { $0.name == own.service }
         }
+        entry.files = entries.last?.files
+        if entry.files?.standing == .superseded { entry.files?.standing = .outdated }
         entries.append(entry)
         entries.removeFirst(max(0, entries.count - OrchestrationLimits.revisions))
     }
@@ -113,7 +116,7 @@ public struct RevisionHistory: Sendable {
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
             revision.failed = storesFailures ? entry.failed.sorted() : []
             (revision.author, revision.procedures) = (entry.author, entry.procedures)
-            revision.isPartial = entry.isPartial
+            (revision.isPartial, revision.files) = (entry.isPartial, entry.files)
             if known == nil {
                 changes.append(.create(.revision(revision)))
             } else if known != revision {
@@ -158,7 +161,9 @@ extension RevisionHistory {
         let outcomes = services.map {
             VersionOutcome(of: $0, in: tables, now: now, isReplaced: isReplaced)
         }
+        let stored = entries.last ?? .beginning
         note(outcomes: outcomes, since: now, author: lastAuthor(among: services, of: name, in: tables))
+        attributeFiles(after: stored, in: tables, stack: name)
         markPartial(by: tables.deployments(ofStack: name))
     }
 

@@ -53,6 +53,7 @@ import Testing
         "POST /stacks/shop/source/pause", "POST /stacks/shop/source/resume", "POST /stacks/shop/source/sync",
         "POST /stacks/shop/source/approve", "POST /stacks/shop/source/push", "POST /stacks/shop/key",
         "POST /stacks/shop/key/unwrap", "POST /stacks/shop/variables", "POST /stacks/shop/variables/values",
+        "POST /stacks/shop/files/read", "DELETE /stacks/shop/files",
         "POST /stacks/shop/admission", "POST /services/shop_web/update", "DELETE /services/shop_web",
         "GET /services/shop_web/logs?stdout=1", "PUT /stacks/shop/maintenance", "DELETE /stacks/shop/maintenance",
         "POST /services/shop_web/rebalance?dry-run=1", "POST /services/shop_web/promote",

@@ -74,7 +74,7 @@ struct TwoTeams: Sendable {
     }
 
     static func serve(
-        workerKnowsCallers: Bool = true, metrics: (any MetricsPort)? = nil,
+        workerKnowsCallers: Bool = true, metrics: (any MetricsPort)? = nil, executesPlans: Bool = false,
         _ body: @Sendable (TwoTeams) async throws -> Void
     ) async throws {
         var teams = try TwoTeams(metrics: metrics)
@@ -99,6 +99,7 @@ struct TwoTeams: Sendable {
                 group.addTask { try await server.run() }
                 for await _ in listening {}
             }
+            if executesPlans { group.addTask { try await teams.cluster.executePlans { _, _ in [] } } }
             try await body(teams)
             group.cancelAll()
         }

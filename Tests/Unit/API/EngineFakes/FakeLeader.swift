@@ -1,13 +1,13 @@
 import ClusterModel
 import ClusterState
-import EngineAPI
+public import EngineAPI
 import Orchestration
 import Primitives
 
 extension FakeCluster {
     /// Runs the leader's real loop for deployments while a plan or a retry is under way, until it is cancelled. It rests
     /// otherwise, so that the state changes only when a test asks for it.
-    func executePlans(check: @escaping ServiceCheck) async throws {
+    public func executePlans(check: @escaping ServiceCheck) async throws {
         var loop = DeploymentLoop(validate: { (spec: ServiceSpec, tables: ClusterTables) throws(Failure) in
             do { _ = try check(spec, tables) } catch { throw error as? Failure ?? Failure(.internal, "\(error)") }
         })
