@@ -245,6 +245,8 @@ public struct Follower: Sendable {
             if stack.source.attempt?.retryAt != nil { stack.source.attempt?.retryAt = now }
             return nil
         }
+        // A commit waits for the stack's start: its hooks and its verdict need tasks.
+        if tables.isStopped(stack: stack.name) { return nil }
         // A run uses only stored host keys.
         guard stack.source.pause == nil, let answer, answer.knownHosts == remote.knownHosts,
             let head = answer.heads?[stack.source.branch],

@@ -39,6 +39,9 @@ extension RunDraft {
             let stays = run.updating.contains { tables.service(named: $0)?.spec.task.container.image == run.image }
             return conclude(.updated, "\(success); \(reason)", stays ? [] : ["It no longer has that image."])
         }
+        if tables.isStopped(stack: run.stack) {
+            return conclude(.updated, "\(success); its stack was stopped, so its watch has ended without a verdict", [])
+        }
         services.removeAll(where: \.spec.mode.isJob)
         for (task, isExcused) in services.flatMap(tables.crashes) where task.dueAt <= since + ProbationLimits.period {
             probation.note(task.name, isExcused: isExcused)

@@ -5,7 +5,8 @@ import Primitives
 
 /// The reason for which an update skips a service. The names of the cases are part of the API.
 enum ImageHold: Sendable {
-    case built, unresolved, pinned, stackless, stopped, maintenance, unfinished, failed, left, database, schedule
+    case built, unresolved, pinned, stackless, stopped, stackStopped, maintenance, unfinished, failed, left, database,
+        schedule
 
     var reason: String {
         switch self {
@@ -14,6 +15,7 @@ enum ImageHold: Sendable {
         case .pinned: "its digest is pinned"
         case .stackless: "it belongs to no stack"
         case .stopped: "it has 0 replicas"
+        case .stackStopped: "its stack is stopped"
         case .maintenance: "its stack is in maintenance"
         case .unfinished: "its last update is not complete"
         case .failed: "the update to this image has failed"
@@ -24,7 +26,7 @@ enum ImageHold: Sendable {
     }
 
     /// Whether it also holds for a service that a user names.
-    var isFirm: Bool { [.built, .unresolved, .pinned, .stackless, .stopped].contains(self) }
+    var isFirm: Bool { [.built, .unresolved, .pinned, .stackless, .stopped, .stackStopped].contains(self) }
 }
 
 /// A service's image, with the findings about it.
@@ -74,6 +76,7 @@ public struct WatchedImage: Sendable {
         let facts: [(ImageHold, Bool)] = [
             (.built, isBuilt), (.unresolved, running.digest == nil), (.pinned, isPinned),
             (.stackless, spec.stack == nil), (.stopped, spec.mode == .replicated(0)),
+            (.stackStopped, tables.isStopped(service)),
             (.maintenance, tables.maintenance(ofStack: spec.stack) != nil), (.unfinished, isUnfinished),
         ]
         firstHold = facts.first { $0.1 }?.0

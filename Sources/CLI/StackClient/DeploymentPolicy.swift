@@ -42,6 +42,8 @@ package struct DeploymentPolicy: Sendable {
     package var overrides = Overrides()
     /// Whether the review names Compose projects on the daemon's machine: only for a user's own command.
     package var looksForCompose = false
+    /// Whether a stopped stack stays stopped. Otherwise the deployment starts it.
+    package var keepsStopped = false
     private(set) var origin = Origin.user
 
     package init(resolution: ImageResolution, prunes: Bool) { (self.resolution, self.prunes) = (resolution, prunes) }
@@ -49,7 +51,7 @@ package struct DeploymentPolicy: Sendable {
     /// - Parameter timeout: nil for the default.
     package static func commit(timeout: Duration? = nil, returningTo revision: UInt64?) -> DeploymentPolicy {
         var policy = DeploymentPolicy(resolution: .always, prunes: true)
-        (policy.origin, policy.onFailure) = (.commit(returningTo: revision), .rollback)
+        (policy.origin, policy.onFailure, policy.keepsStopped) = (.commit(returningTo: revision), .rollback, true)
         if let timeout { policy.wait.limit = timeout }
         return policy
     }

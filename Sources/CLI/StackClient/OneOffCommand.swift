@@ -45,6 +45,9 @@ package struct OneOffCommand {
         let needed =
             startsDependencies ? all.keys(from: [key]) { $0.dependencies.map(\.service) + $0.linkedServices } : []
         let snapshot = try await StackSnapshot(at: stack, engine)
+        if snapshot.services.contains(where: \.isStopped) {
+            throw CommandFailure(Docker.Service.note(onStopped: stack))
+        }
         let due = needed.filter {
             $0 != key && snapshot.facts(ofService: "\(stack)_\($0)", [:])?.servesCommands != true
         }

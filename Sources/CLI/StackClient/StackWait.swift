@@ -116,6 +116,9 @@ struct StackWait {
                 + (service.progress.end.map { [["  " + service.name, $0]] } ?? [])
         }
         for line in TextTable(rows: rows).lines(width: engine.output.width) { engine.output.line(line) }
+        if progress.services.contains(where: \.facts.isStopped) {
+            engine.output.warning(Docker.Service.note(onStopped: stack))
+        }
         for service in progress.services {
             if let hint = service.progress.promotionHint(for: service.name) { engine.output.line(hint) }
         }

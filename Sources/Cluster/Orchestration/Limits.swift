@@ -88,10 +88,14 @@ public enum OrchestrationLimits {
     /// How long a task on a drained node keeps running without a successor that serves, or that is assigned and ready
     /// to start.
     public static let drainHandoverTimeout = Duration.seconds(120)
-    /// How long a task waits for dependencies that return from a reboot; longer if its restarts are limited.
-    static let dependencyTimeout = Duration.seconds(120)
+    /// How long a task waits for dependencies after its stack's start or a reboot; after a reboot longer if its restarts
+    /// are limited.
+    public static let dependencyTimeout = Duration.seconds(120)
     static let dependencyTimeoutWithAttempts = Duration.seconds(600)
     static let dependencyInterval = Duration.milliseconds(500)
+    /// How long the tasks of a stopped stack wait for those of their dependants to end, and how often that is checked.
+    public static let stopOrderTimeout = Duration.seconds(600)
+    static let stopOrderInterval = Duration.milliseconds(100)
     /// Interval between the checks of a node that hands its tasks over before a shutdown.
     static let shutdownInterval = Duration.milliseconds(100)
     /// How often a drain that ``DrainBudget`` delays is checked.

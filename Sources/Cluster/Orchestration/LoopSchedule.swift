@@ -123,7 +123,8 @@ public struct LoopSchedule: Sendable {
 
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?) {
-        guard let changes else {
+        // The stop of a stack is rare, and concerns most loops.
+        guard let changes, !changes.contains(where: \.stopsOrStartsStack) else {
             for index in entries.indices { entries[index].pending = nil }
             return
         }

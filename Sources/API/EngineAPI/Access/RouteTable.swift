@@ -240,6 +240,14 @@ extension MaintenanceRoute {
     }
 }
 
+extension StackStopRoute {
+    var access: RouteAccess {
+        switch self {
+        case .stop(let name), .start(let name): .deploy(.stack(name))
+        }
+    }
+}
+
 extension RegistryRoute {
     var access: RouteAccess {
         switch self {

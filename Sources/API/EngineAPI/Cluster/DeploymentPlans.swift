@@ -24,6 +24,8 @@ extension EngineAPI {
         var draft = PlanDraft(plan: try request.outline(), stack: stack, tables: tables, api: self, exchange: exchange)
         if !deployment.hasPlan {
             try await draft.prepare(request.Services)
+            // The plan's hooks and waits need the stack's tasks.
+            if !exchange.query.flag("keep-stopped") { try await start(stack: stack, ifStoppedIn: tables) }
             let lasting = draft.lastingWarnings
             let specs = draft.tables.services(ofStack: stack).map(\.spec) + draft.plan.services.compactMap(\.hook?.job)
             let files = try await keep(request.Files, deploying: specs, for: deployment)
@@ -52,6 +54,7 @@ extension EngineAPI {
             return try queue.accept(retry.report, now: cluster.now())
                 + [.update(.deployment(former), bySpec: false)]
         }
+        try await start(stack: stack, ifStoppedIn: try await managerTables())
         try await store(plan, for: own) { $0.client = .detached }
         return try Reply.json(try await progress(of: own, after: 0), status: .created)
     }

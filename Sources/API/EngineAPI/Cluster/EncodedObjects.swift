@@ -37,7 +37,7 @@ final class EncodedObjects: Sendable {
     /// Inputs of an object's JSON that can change without a new version: observed status, and data from other objects.
     indirect enum Others: Equatable {
         case none
-        case service(Docker.ServiceStatus?, Docker.UpdateStatus?, exhausted: [TaskID]?)
+        case service(Docker.ServiceStatus?, Docker.UpdateStatus?, exhausted: [TaskID]?, isStopped: Bool)
         case task(TaskStatus, networkVersions: [UInt64?], DecryptedSettings?)
         case node(
             Docker.NodeStatus, ClusterModel.NodeDescription?, Docker.ManagerStatus?, clusterVersion: UInt64?)
@@ -96,12 +96,13 @@ extension EngineAPI {
             let quoted = JobProgress(service, in: tables).failure?.status.quotedBytes(in: message)
             update?.Message = service.decryptedSettings.outline(ofError: message, quotedBytes: quoted ?? 0)
         }
-        let exhausted = tables.exhaustedTasks(of: service)
+        let (exhausted, isStopped) = (tables.exhaustedTasks(of: service), tables.isStopped(service))
         return try encoded.text(
             EncodedObjects.Key(
                 object: .service(service.id), hasServiceStatus: status != nil, view: view,
                 isOutline: isOutline),
-            EncodedObjects.Source(service.meta, in: tables, .service(status, update, exhausted: exhausted))
+            EncodedObjects.Source(
+                service.meta, in: tables, .service(status, update, exhausted: exhausted, isStopped: isStopped))
         ) {
             var shown = Docker.Service(
                 isOutline ? service.outline(in: tables) : service, status: status, update: update
@@ -111,6 +112,7 @@ extension EngineAPI {
             shown.ExhaustedTasks = exhausted?.map(\.description)
             if view >= .spelled, !isOutline { shown.restoreSpelling(of: service) }
             if view >= .docker { shown.showUnchangedUpdate(of: service) }
+            if isStopped { shown.showStop(toDocker: view >= .docker) }
             if view == .withoutDefaults {
                 shown.Spec.restore(sentForm: service.sentForm)
                 shown.PreviousSpec?.restore(sentForm: service.sentForm)

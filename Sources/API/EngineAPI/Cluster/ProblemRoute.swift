@@ -68,6 +68,8 @@ extension EngineAPI {
         let closed = tables.stacks.sorted.filter { $0.maintenance != nil && caller.rights.mayView($0.name) }
             .map { Docker.MaintenanceState($0.maintenance, of: $0.name, for: caller.rights) }
         if !closed.isEmpty { list.Maintenance = closed.sorted { $0.Stack < $1.Stack } }
+        let stopped = tables.stacks.sorted.filter { $0.stoppedAt != nil && caller.rights.mayView($0.name) }
+        if !stopped.isEmpty { list.Stopped = stopped.map(\.name).sorted() }
         list.Advice = Advice.all(in: tables, now: cluster.now()).filter { caller.rights.mayView($0.stack) }
             .map { Docker.ClusterAdvice($0, in: tables) }
         if let since { list.addHistory(since: since, for: caller.rights, in: tables) }

@@ -27,7 +27,8 @@ enum RebootRoute: SubjectRoute {
     {
         var handover = ShutdownHandover(of: node, tables, now: now)
         let statuses = ServiceStatuses(tables)
-        return tables.services.sorted.filter { !$0.spec.mode.isJob && !$0.isAsleep }.map { service in
+        return tables.services.sorted.filter { !$0.spec.mode.isJob && !$0.isAsleep && !tables.isStopped($0) }.map {
+            service in
             let serving = tables.tasks(of: service.id, desiring: .running).filter(tables.isUp)
             let desired = statuses.status(of: service, expectsFinished: false).DesiredTasks
             var outlook = RebootOutlook(

@@ -115,6 +115,7 @@ extension Service: UpdatableKind {
                 ? [] : update.changes + api.supersedeFiles(by: body.value, exchange, in: tables)
         }
         if written == nil { try await api.noteUnchanged(write, of: current.id, at: version) }
+        warnings += try await api.settleStop(afterWriting: wanted.spec, body, exchange, in: tables)
         // `swarmctl` and `docker stack deploy` resolve tags unless their user declines, and warn if they cannot.
         if !exchange.isFromSwarmctl, body.value.isWhole || wanted.spec.stack == nil {
             warnings += await api.warningsOfBareTag(from: current.spec, to: wanted.spec)
@@ -129,13 +130,18 @@ extension Service: UpdatableKind {
         // revisions.
         let keepsHistory = exchange.query["history"] == "keep"
         var removedStack: String?
+        var record: StackRecord?
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             let history = keepsHistory || service.isCommand ? [] : tables.revisions(goingWith: service)
             let files = keepsHistory || service.isCommand ? [] : api.lastFiles(goingWith: service, in: tables)
             removedStack = history.isEmpty ? nil : service.spec.stack
+            record = service.spec.stack.flatMap { tables.stack(named: $0) }
             return ([service] + tables.commands(of: service.id)).map { Change.delete(.service($0.id), version: nil) }
                 + files + history
+        }
+        if let record, record.stoppedAt ?? record.startedAt != nil, !keepsHistory, api.deploymentID == nil {
+            try await api.forgetStop(ofRemovedStack: record.name)
         }
         // Docker's client removes a stack service by service.
         if let removedStack, api.deploymentID == nil {
@@ -182,8 +188,10 @@ extension EngineAPI {
             return try write.creation(id, in: tables, now: now, revision: freshRevisionID)
                 + supersedeFiles(by: body.value, exchange, in: tables)
         }
+        let notes = try await settleStop(afterWriting: write.spec, body, exchange, in: tables)
         return try Reply.json(
-            Docker.Created(ID: id.description, Warnings: warnings, Version: written).adding(delays), status: .created)
+            Docker.Created(ID: id.description, Warnings: warnings + notes, Version: written).adding(delays),
+            status: .created)
     }
 }
 

@@ -35,7 +35,7 @@ enum Route: Sendable {
         "stacks": [
             StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self,
             MaintenanceRoute.self, StackRestoreRoute.self, StackVariableRoute.self, ImageUpdateRoute.self,
-            KeptFileRoute.self,
+            KeptFileRoute.self, StackStopRoute.self,
         ],
         "swarm": [
             SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,

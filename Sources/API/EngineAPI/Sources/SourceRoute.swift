@@ -131,6 +131,9 @@ extension EngineAPI {
             stack: record.name, source, production: production, drift: drift, isOutline: isOutline, now: cluster.now())
         view.Restored = restored.map(SourceView.Deployment.init)
         view.Restored?.Warnings = nil
+        if record.stoppedAt != nil, view.Kind != .pushed, ![.ending, .deploying, .paused].contains(view.State) {
+            (view.State, view.Cause, view.Why) = (.paused, nil, "commits wait until the stopped stack is started")
+        }
         if view.State == .held, !knowsHeld { view.State = .failed }
         if isOutline {
             view.Deployed?.Warnings = nil

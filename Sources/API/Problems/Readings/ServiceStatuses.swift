@@ -34,7 +34,7 @@ package struct ServiceStatuses {
         let completed = runsOnce ? tally.activeComplete : tally[.complete]
         let finished = UInt64(clamping: runsOnce ? tally.dueComplete : 0)
         var wanted = UInt64(clamping: tally.due) - finished
-        if case .replicated(let count) = service.wantedMode {
+        if case .replicated(let count) = tables.wantedMode(of: service) {
             wanted = expectsFinished ? count : count - min(count, finished)
         }
         return Docker.ServiceStatus(

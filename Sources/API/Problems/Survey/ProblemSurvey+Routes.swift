@@ -13,7 +13,7 @@ extension ProblemSurvey {
         let causes = Dictionary(lacks.map { ($0.id.subject, $0) }) { first, _ in first }
         let entries = tables.entryNodes.filter { $0.status.state != .down }
         return tables.routedServices.flatMap { service -> [Problem] in
-            if service.spec.mode.isJob || service.spec.mode == .replicated(0) { return [] }
+            if service.spec.mode.isJob || service.spec.mode == .replicated(0) || tables.isStopped(service) { return [] }
             if let closed = closedDoor(to: service, entries) { return [closed] }
             let tasks = tables.tasks(of: service.id).filter { $0.desiredState <= .running }
             let isRepair = tasks.contains(where: \.status.isInMaintenance) && !tasks.contains(where: \.status.isServing)

@@ -20,7 +20,9 @@ extension ProblemSurvey {
             {
                 undone[stack] = max(undone[stack] ?? .zero, update.startedAt)
             }
-            found += service.spec.mode.isJob ? ofJob(service) : ofService(service, statuses)
+            if !tables.isStopped(service) {
+                found += service.spec.mode.isJob ? ofJob(service) : ofService(service, statuses)
+            }
             if let loss = dataLoss(of: service) { found.append(loss) }
         }
         let explained = Set(found.filter { $0.id.kind == .updateFailed }.map(\.stack))

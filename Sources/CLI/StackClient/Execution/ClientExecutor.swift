@@ -20,6 +20,11 @@ struct ClientExecutor: PlanExecutor {
     mutating func run(_ run: inout Execution, _ monitor: inout ExecutionMonitor) async throws {
         let turn = StackTurn(plan: plan, wait: policy.wait, engine: engine, reporter: reporter)
         var conflicts = 0
+        if !policy.keepsStopped, run.objects.services(of: plan.name).contains(where: \.isStopped) {
+            try await engine.start(stack: plan.name)
+            try await run.objects.look(engine)
+        }
+        run.isStopped = run.objects.services(of: plan.name).contains(where: \.isStopped)
         while true {
             let standing = { [self, known = run.objects] in self.standing(of: $0, isPlain: $1, known) }
             switch try await run.directive(at: recorder.elapsed, standing: standing) {

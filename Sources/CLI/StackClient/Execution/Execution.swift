@@ -21,6 +21,8 @@ struct Execution {
     var journal: DeploymentJournal
     /// The managers' warnings, by the name of a service whose event is yet to come.
     var warnings: [String: [DaemonWarning]] = [:]
+    /// Whether the stack stays stopped. The leader knows that by itself.
+    var isStopped = false
     /// The last poll of the stack; nil if something has happened since.
     private(set) var look: StackSnapshot?
     /// The last poll of the former writers, likewise.
@@ -73,7 +75,7 @@ struct Execution {
     ) async throws -> DeploymentMachine.Directive {
         while true {
             var seen = Observation(now: now, standing: standing)
-            seen.date = LocalTime.now
+            (seen.date, seen.isStopped) = (LocalTime.now, isStopped)
             seen.image = { [objects] in objects.service(named: $0)?.Spec.TaskTemplate?.ContainerSpec?.Image }
             if let look { seen.facts = { [requested = journal.requested] in look.facts(ofService: $0, requested) } }
             if let writer { seen.formerWriter = { writer } }

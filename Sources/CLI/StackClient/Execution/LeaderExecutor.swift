@@ -46,7 +46,8 @@ struct LeaderExecutor: PlanExecutor {
         reporter.notes.setSubmitted(true)
         defer { if !mayRun { reporter.notes.setSubmitted(false) } }
         do {
-            let answer: PlanAnswer = try await engine.post(path + ["plan"], [], request)
+            let query = deployment.policy.keepsStopped ? [("keep-stopped", "1")] : []
+            let answer: PlanAnswer = try await engine.post(path + ["plan"], query, request)
             return LeaderExecutor(
                 stack: stack, path: path, answer: answer, wait: deployment.policy.wait, engine: engine,
                 reporter: reporter)

@@ -46,6 +46,16 @@ package struct RestoreWait {
         return watch
     }
 
+    /// The failure for the last verdict.
+    ///
+    /// - Parameter done: what has succeeded, as the beginning of the message.
+    package func failure(_ done: String, images: [String: Docker.Remedy]?) async -> CommandFailure {
+        let reasons = (watch?.open ?? []).map { "\($0.name): \(BackupText.printable($0.reason))" }
+        let text = (["\(done), but not all services run:"] + reasons).joined(separator: "\n  ")
+        let status: CommandFailure.Status = if case .timedOut? = watch?.verdict { .timedOut } else { .notReached }
+        return await explained(CommandFailure(text, status: status), images: images)
+    }
+
     /// Appends the last lines of the services that are not up, and those of their images that differ from the backup's.
     package func explained(_ failure: CommandFailure, images: [String: Docker.Remedy]?) async -> CommandFailure {
         var failure = await engine.explained(failure, by: culprits, blamesSettings: false)

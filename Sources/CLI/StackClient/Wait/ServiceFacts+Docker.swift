@@ -26,7 +26,7 @@ extension ServiceFacts {
             (restart.maxAttempts, restart.window) = (policy.MaxAttempts ?? 0, .nanoseconds(policy.Window ?? 0))
         }
         monitor = .nanoseconds(spec.UpdateConfig?.Monitor ?? 0)
-        (updatedAt, isAsleep) = (Timestamp(rfc3339: service.UpdatedAt), service.isAsleep)
+        (updatedAt, isAsleep, isStopped) = (Timestamp(rfc3339: service.UpdatedAt), service.isAsleep, service.isStopped)
         (exhaustedTasks, self.isAsRequested) = (service.ExhaustedTasks, isAsRequested)
         isScheduled = labels.keys.contains(where: JobSchedule.isLabel)
         exposedPorts = ExposedPorts.ports(in: labels[ExposedPorts.label])

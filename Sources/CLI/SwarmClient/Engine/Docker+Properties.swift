@@ -4,6 +4,7 @@ package import DockerSchema
 
 extension Docker.Service {
     package var isAsleep: Bool { AsleepSince != nil }
+    package var isStopped: Bool { Stopped == true }
 
     package var isTestingCanary: Bool { UpdateStatus?.Canary == true }
 

@@ -99,6 +99,10 @@ struct StatusCommand: EngineCommand {
         for state in list.Maintenance ?? [] {
             lines += state.lines(age: Humanize.ago(state.Since, now: now).lowercased()) + [""]
         }
+        for name in list.Stopped ?? [] {
+            let start = Docker.Remedy("To start it", "swarmctl", "stack", "start", name)
+            lines += ["STOPPED: Stack \(name) runs no tasks", "  \(start.Purpose): \(start.Command)", ""]
+        }
         return lines
     }
 

@@ -82,7 +82,7 @@ extension ServiceListing {
         }
         if service.Spec.Mode?.GlobalJob != nil { return text + " (\(complete)/\(wanted + complete) completed)" }
         var notes: [String] = []
-        if service.isAsleep { notes.append("asleep") }
+        if service.isAsleep || service.isStopped { notes.append(service.isStopped ? "stopped" : "asleep") }
         if service.isTestingCanary { notes.append("canary") }
         // The completed count includes earlier tasks, so cap it.
         let completed = min(complete, wanted - min(wanted, status?.RunningTasks ?? 0))

@@ -40,6 +40,7 @@ enum ServiceTrouble {
 
     /// The note of `stack ls`: `shop_db: updating; shop_web: update paused`. Nil if no update is worth a note.
     static func note(onStack services: [Docker.Service]) -> String? {
+        if services.contains(where: \.isStopped) { return "stopped" }
         let updates: [String] = services.compactMap { service in
             // A job's message may be long.
             guard service.JobStatus == nil, let state = update(of: service) else { return nil }
@@ -49,7 +50,7 @@ enum ServiceTrouble {
     }
 
     private static func update(of service: Docker.Service) -> String? {
-        guard let status = service.UpdateStatus else { return nil }
+        guard let status = service.UpdateStatus, !service.isStopped else { return nil }
         // The message of a paused job says why its run has failed.
         if service.JobStatus != nil { return status.State == "paused" ? status.Message : nil }
         switch status.State {

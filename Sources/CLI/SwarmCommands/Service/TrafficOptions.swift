@@ -47,9 +47,10 @@ struct TrafficOptions: ParsableArguments {
 }
 
 extension Docker.Service {
-    /// Explains why a sleeping service has no running tasks; nil for other services.
+    /// Explains why a sleeping or stopped service has no running tasks; nil for other services.
     func sleepNote(now: Timestamp) -> String? {
-        AsleepSince.map {
+        if isStopped { return "\(Spec.Name ?? ID): \(Docker.Service.note(onStopped: stack ?? ""))" }
+        return AsleepSince.map {
             "\(Spec.Name ?? ID): fell asleep \(Humanize.ago($0, now: now).lowercasedFirst); the next request wakes it"
         }
     }

@@ -13,7 +13,8 @@ struct StackCommand: AsyncParsableCommand {
             StackDeploy.self, StackRun.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
             StackRetry.self, MaintenanceCommand.self, StackRestoreCommand.self, StackOutdated.self, StackUpdate.self,
             StackHistory.self, StackRollbackCommand.self, StackList.self,
-            StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
+            StackServices.self, StackTasks.self, StackLogs.self, StackStop.self, StackStart.self, StackRemove.self,
+            StackConfig.self, StackExport.self,
             StackEnvCommand.self, StackKey.self, StackAllow.self, StackApprove.self,
         ])
 }

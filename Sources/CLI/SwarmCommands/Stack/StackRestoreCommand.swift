@@ -70,6 +70,7 @@ struct StackRestoreCommand: WaitingCommand {
         let warnings = try await engine.awaitServices(
             after: report, ofStack: stack, failing: failing, timeout: try wait.limit(), showsMistakes: true)
         for warning in warnings { Console.warning(warning) }
+        if try await engine.isStopped(stack: stack) { return Console.line("Stack \(stack) stays stopped.") }
         Console.line(warnings.isEmpty ? "Stack \(stack) runs." : "The other services of stack \(stack) run.")
     }
 
@@ -158,9 +159,7 @@ extension EngineClient {
         }
         let reasons = watch.open.map { "\($0.name): \(BackupText.printable($0.reason))" }
         if watch.verdict == .converged { return reasons.map { "\($0); it was failing before the restore too" } }
-        let text = (["the data is restored, but not all services run:"] + reasons).joined(separator: "\n  ")
-        let status: CommandFailure.Status = if case .timedOut = watch.verdict { .timedOut } else { .notReached }
-        var failure = await wait.explained(CommandFailure(text, status: status), images: report.ChangedImages)
+        var failure = await wait.failure("the data is restored", images: report.ChangedImages)
         failure.message +=
             "\nThe restored data stays. To undo this: swarmctl stack restore \(name) --undo \(report.Number)"
         throw failure

@@ -187,6 +187,9 @@ public struct ChangeRecords {
         if old.maintenance != new.maintenance {
             found.append(("stack maintenance", [new.maintenance == nil ? "off" : "on"]))
         }
+        if old.stoppedAt != new.stoppedAt, new.stoppedAt ?? new.startedAt != nil {
+            found.append((new.stoppedAt == nil ? "stack start" : "stack stop", []))
+        }
         if old.policy != new.policy {
             let (before, after) = (old.policy?.allowances ?? [], new.policy?.allowances ?? [])
             let added = after.filter { !before.contains($0) }.map { "+\($0.kind.rawValue) \($0.value)" }

@@ -20,7 +20,8 @@ extension DeploymentMachine {
             return .blocked
         }
         let awaited = awaitedDependencies(of: service)
-        guard !awaited.isEmpty, service.action.isChange, case .due = seen.standing(service, false) else {
+        guard !awaited.isEmpty, !seen.isStopped, service.action.isChange, case .due = seen.standing(service, false)
+        else {
             return .ready
         }
         guard let facts = seen.facts else { return .decided(.observeTasks) }
@@ -133,7 +134,18 @@ extension DeploymentMachine {
             return .record(DeploymentEvent(.failed, service.name, at: now, .superseded, message))
         case .due(let isAsleep) where service.action != .keep:
             if service.action.isChange, let hook = service.hook, own.hook == nil {
-                return startHook(hook, of: service, wakes: isAsleep && !own.isWoken, at: now)
+                guard seen.isStopped else {
+                    return startHook(hook, of: service, wakes: isAsleep && !own.isWoken, at: now)
+                }
+                let reason = "x-pre-deploy of service \(service.name) cannot run while stack \(stack) is stopped"
+                // Another image may need its migration.
+                guard seen.image(service.name) == service.spec?.task.container.image else {
+                    let message =
+                        "\(reason), and its image is new: run `swarmctl stack start \(stack)`, and deploy again"
+                    return .record(DeploymentEvent(.failed, service.name, at: now, .refused, message))
+                }
+                event.warnings.append(
+                    "\(reason): after the start, `swarmctl service run --pre-deploy \(service.name)` runs it")
             }
             event.lines = [service.announcement] + service.notes
             return .perform(.write, service, then: event)

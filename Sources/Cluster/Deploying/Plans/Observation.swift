@@ -21,6 +21,8 @@ public struct Observation {
     public var date = Timestamp.zero
     /// Timeouts count from this time at the earliest: after an outage, tasks need their time again.
     public var steadySince = Duration.zero
+    /// Whether the stack is stopped, so that no dependency is awaited, and no hook can run.
+    public var isStopped = false
     /// The second argument says whether the service goes without its static addresses.
     public var standing: (PlannedService, _ isPlain: Bool) -> Standing
     /// Looks a service up by its name. Nil until the machine has asked for ``DeploymentMachine/Directive/observeTasks``.

@@ -22,9 +22,10 @@ public struct Convergence: Hashable, Sendable {
     public private(set) var completed = 0
     /// Whether the service is a job, which runs to completion.
     public private(set) var isJob = false
-    /// Whether the job is waiting for its schedule.
+    /// Whether the job is waiting for its schedule, or the service for the start of its stack.
     public private(set) var isIdle = false
     public private(set) var isAsleep = false
+    public private(set) var isStopped = false
     /// The time until a serving canary is promoted, at most. It does not count toward a timeout.
     public private(set) var canaryTime = Duration.zero
     /// The time by which a timeout is put off while running tasks are watched; see ``FirstStartWatch``.
@@ -39,6 +40,10 @@ public struct Convergence: Hashable, Sendable {
     /// - Parameter expectsRun: whether a run of the job was requested. Otherwise a job that waits for its schedule counts
     ///   as converged, whatever the result of its last run.
     public init(_ service: ServiceFacts, expectsRun: Bool = false) {
+        if service.isStopped {
+            (verdict, summary, outcome, isStopped, isIdle) = (.converged, "stopped", "stopped", true, true)
+            return
+        }
         if case .job(let completions) = service.mode {
             judgeRun(of: service, completions: completions, expectsRun: expectsRun)
             return
@@ -63,8 +68,8 @@ public struct Convergence: Hashable, Sendable {
         (verdict, outcome, problems, completed) = (.converged, "a run is under way", [], 0)
     }
 
-    /// The text for a job, a sleeping service or completed tasks; otherwise nil.
-    public var end: String? { isJob || isAsleep ? outcome : completed > 0 ? "\(completed) complete" : nil }
+    /// The text for a job, a sleeping or stopped service, or completed tasks; otherwise nil.
+    public var end: String? { isJob || isAsleep || isStopped ? outcome : completed > 0 ? "\(completed) complete" : nil }
 
     private mutating func countTasks(of service: ServiceFacts, wanted: [TaskFacts]) {
         let fresh = wanted.filter(\.isCurrent)

@@ -34,6 +34,8 @@ public struct ServiceFacts: Hashable, Sendable {
     public var newCommand: NewCommand?
     public var canary: CanaryRule?
     public var isAsleep = false
+    /// Whether its stack is stopped.
+    public var isStopped = false
     public var isScheduled = false
     /// The TCP ports of its file's `expose` and `ports`.
     public var exposedPorts: Set<UInt16> = []

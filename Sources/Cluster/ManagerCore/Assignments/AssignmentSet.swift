@@ -153,7 +153,8 @@ extension ClusterTables {
     /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
     /// it is kept: a job's volumes are saved between its runs.
     fileprivate func backupOrders(for task: ClusterTask) -> [BackupOrder] {
-        guard let volumes = services[task.serviceID]?.spec.orderedBackupLabels, !volumes.isEmpty, let node = task.nodeID
+        guard let volumes = services[task.serviceID].map({ backupLabels(of: $0.spec) }), !volumes.isEmpty,
+            let node = task.nodeID
         else {
             return []
         }
@@ -217,7 +218,7 @@ extension ClusterTables {
     }
 
     func nodesAffected(by change: StateChange) -> AffectedNodes {
-        if altersKitOrders(change) { return .everybody }
+        if altersKitOrders(change) || change.stopsOrStartsStack { return .everybody }
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
             let affected = ClusterTables.nodesAffected(from: before, to: after)

@@ -75,9 +75,9 @@ extension SiteOrder {
         self.init(
             name: spec.name, labels: spec.labels.filter { HTTPRoute.isLabel($0.key) || CanaryRule.isLabel($0.key) },
             secrets: secrets,
-            isStopped: spec.mode == .replicated(0),
+            isStopped: spec.mode == .replicated(0) || tables.isStopped(service),
             isMeasured: service.isTestingCanary || spec.sleepsAfter != nil || spec.autoscaling?.requests != nil,
-            isAsleep: service.isAsleep)
+            isAsleep: service.isAsleep && !tables.isStopped(service))
         maintenance = tables.maintenance(ofStack: spec.stack)
     }
 }

@@ -12,7 +12,7 @@ public struct ChangeBacklog: Sendable {
     /// The changes that a leader has to process.
     public static func relevant(_ changes: [StateChange]) -> [StateChange] {
         changes.filter {
-            !$0.isUnused || maintenance(in: $0.before) != maintenance(in: $0.after)
+            !$0.isUnused || $0.stopsOrStartsStack || maintenance(in: $0.before) != maintenance(in: $0.after)
                 || withdrawn(in: $0.before) != withdrawn(in: $0.after)
         }
     }
@@ -21,7 +21,6 @@ public struct ChangeBacklog: Sendable {
         if case .deployment(let deployment)? = object { deployment.withdrawnServices } else { [] }
     }
 
-    /// The only part of a stack's record that nodes get.
     private static func maintenance(in object: ClusterObject?) -> StackMaintenance? {
         guard case .stack(let record) = object else { return nil }
         return record.maintenance

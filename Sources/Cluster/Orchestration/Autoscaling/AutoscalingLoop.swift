@@ -50,7 +50,7 @@ public struct AutoscalingLoop: TrafficLoop {
         for id in agenda.take(tables, changes, now: now) {
             // Zero replicas means that the service is stopped or sleeps, and there is no usage to measure.
             guard let service = tables.services[id], let rule = service.spec.autoscaling,
-                case .replicated(let current) = service.wantedMode, current > 0
+                case .replicated(let current) = tables.wantedMode(of: service), current > 0
             else {
                 watches[id] = nil
                 continue

@@ -49,7 +49,7 @@ struct PlanExecution {
         var seen = Observation(now: elapsed) { step, isPlain in
             step.standing(in: tables, of: stored.stack, isPlain: isPlain, isOvertaken: overtaken.contains(step.name))
         }
-        seen.date = now
+        (seen.date, seen.isStopped) = (now, tables.isStopped(stack: stored.stack))
         seen.steadySince = max(.zero, steadySince - stored.meta.createdAt)
         seen.facts = { name in
             guard let service = tables.service(named: name), service.spec.stack == stored.stack else { return nil }

@@ -32,7 +32,7 @@ struct SleepLoop: TrafficLoop {
         let waking = exchange(&wakingSince, with: [:])
         let isComplete = recent.isComplete(tables, at: now, countingDown: true)
         var batch = ChangeBatch()
-        let routed = tables.routedServices
+        let routed = tables.routedServices.filter { !tables.isStopped($0) }
         // The front door's questions about logins are not reported, and do not wait for a task.
         lazy var used = (report ?? []).union(routed.flatMap(\.spec.forwardAuthServices))
         for group in Self.groups(of: routed, tables) {

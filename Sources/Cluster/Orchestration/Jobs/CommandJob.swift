@@ -36,6 +36,9 @@ public struct CommandJob: Sendable {
         -> (job: Service, warnings: [String])
     {
         if let refusal = StoredFeature.refusal(of: [.commandLease], in: tables) { throw refusal }
+        if let stack = service.spec.stack, tables.isStopped(stack: stack) {
+            throw Failure(.failedPrecondition, "stack \(stack) is stopped: first run `swarmctl stack start \(stack)`")
+        }
         guard let hook = isPreDeploy ? tables.preDeployHook(of: service.spec) : ServiceProcedure.Hook() else {
             throw Failure(.failedPrecondition, "\(service.spec.name) was deployed without x-pre-deploy")
         }

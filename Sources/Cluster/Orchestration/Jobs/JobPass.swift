@@ -30,6 +30,11 @@ struct JobPass {
     mutating func run(_ random: inout SeededRandom) {
         let runs = JobRuns(service, tables, now: now, underWay: underWay)
         if noteResults(runs) || followSchedule(runs) { return }
+        if tables.isStopped(service) {
+            underWay = []
+            if let time = tables.stopTasks(of: service, now: now, &batch) { wake(at: time) }
+            return
+        }
         underWay = Set([runs.newest?.version].compactMap { $0 })
         for run in runs.earlier {
             if mayGoOn(run) {
@@ -49,7 +54,7 @@ struct JobPass {
 
     // MARK: Schedule
 
-    /// Keeps the ``JobSetback`` current, and ends the newest run at its timeout.
+    /// Keeps the ``JobSetback`` current, and ends the newest run at its timeout or at the stop of its stack.
     ///
     /// - Returns: whether the service is updated.
     private mutating func noteResults(_ runs: JobRuns) -> Bool {
@@ -68,7 +73,8 @@ struct JobPass {
             if !isLate, let deadline = run.deadline(service, tables) { wake(at: deadline) }
         }
         // Without a newest run, the next pass stops all tasks.
-        if isOverdue(newest) { (updated.taskVersion, job.startedAt) = (ServiceUpdates.nextTaskVersion(service), nil) }
+        let isCutShort = isOverdue(newest) || tables.isStopped(service) && !newest.isOver(service, tables)
+        if isCutShort { (updated.taskVersion, job.startedAt) = (ServiceUpdates.nextTaskVersion(service), nil) }
         guard job != service.job, StoredFeature.refusal(of: [.jobTimeout], in: tables) == nil else { return false }
         updated.job = job
         batch.add(.update(.service(updated), bySpec: false))
@@ -89,7 +95,7 @@ struct JobPass {
                 if due <= now {
                     // Start at most one run, however many were missed.
                     job.decidedUntil = now
-                    if mayStart(schedule, runs) {
+                    if mayStart(schedule, runs), !tables.isStopped(service) {
                         updated = ServiceUpdates.started(service, now: tables.startOfRun(of: service.spec, at: now))
                     }
                 } else {
@@ -193,7 +199,9 @@ struct JobPass {
 
     private func makeTask(in slot: SlotKey, of run: UInt64, _ random: inout SeededRandom) -> ClusterTask {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
-        if service.spec.awaitsPreparation(of: task) { task.desiredState = .ready }
+        if service.spec.awaitsPreparation(of: task) || tables.awaitsStart(of: service, now: now) {
+            task.desiredState = .ready
+        }
         guard run != service.taskVersion else { return task }
         task.serviceVersion = run
         // `AllocationLoop` assigns ports only to tasks of the newest run.
@@ -203,6 +211,7 @@ struct JobPass {
 
     private mutating func start(_ task: ClusterTask) {
         if service.spec.awaitsPreparation(of: task) { return }
+        if tables.awaitsStart(of: service, now: now) { return wake(at: now + OrchestrationLimits.dependencyInterval) }
         let slot = tables.tasks(in: TaskSlot(of: task))
         if tables.hasPredecessor(in: slot, of: task.id, now: now) {
             if let end = tables.endOfFencing(in: slot, of: task.id, now: now) { wake(at: end) }

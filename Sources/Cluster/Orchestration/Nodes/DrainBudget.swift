@@ -86,7 +86,7 @@ extension ClusterTables {
             return task.creationOrder < successor.creationOrder
         }
         var (count, isReturning) = (0, false)
-        for member in members(with: service) where !member.isAsleep {
+        for member in members(with: service) where !member.isAsleep && !isStopped(member) {
             guard case .replicated(let replicas) = member.spec.mode else { continue }
             let moving = switchingSlots(of: member.id)
             var present = member.id == service.id && own != nil ? 1 : 0

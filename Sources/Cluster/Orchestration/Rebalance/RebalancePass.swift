@@ -22,7 +22,9 @@ struct RebalancePass {
     private var config: UpdateConfig { service.spec.update }
 
     mutating func run(_ reach: inout ReachChecks, _ random: inout SeededRandom) {
-        guard case .replicated(let replicas) = service.wantedMode else { return end(.completed, "nothing to do") }
+        guard case .replicated(let replicas) = tables.wantedMode(of: service) else {
+            return end(.completed, "nothing to do")
+        }
         if rebalance.startedAt > now {
             // `startedAt` comes from a clock ahead of this one. Reset it, or no task would count as moved.
             var updated = service

@@ -78,6 +78,7 @@ public struct ReplicasLoop: CachingLoop {
             if whole.contains(id) {
                 forget(id)
                 pass.run(&random)
+                agenda.wake(id, at: pass.wakeAt)
                 if pass.isPlain { plain.insert(id) }
                 complete[id] = pass.completeSlots.map { Occupancy(slots: $0, taskVersion: service.taskVersion) }
                 if pass.completeSlots != nil, !pass.crowdedSlots.isEmpty { crowded[id] = pass.crowdedSlots }
@@ -153,8 +154,8 @@ public struct ReplicasLoop: CachingLoop {
 extension Service {
     /// Whether the service is replicated, and has as many active tasks as it should. Reads no task.
     fileprivate func hasItsNumberOfTasks(in tables: ClusterTables) -> Bool {
-        guard case .replicated(let replicas) = spec.mode else { return false }
-        return UInt64(tables.activeTaskCount(of: id)) == (isAsleep ? 0 : replicas)
+        guard case .replicated(let replicas) = tables.wantedMode(of: self) else { return false }
+        return UInt64(tables.activeTaskCount(of: id)) == replicas
     }
 }
 
@@ -169,6 +170,7 @@ private struct Pass {
     /// The occupied slots, if they are exactly those that the service needs; see ``ReplicasLoop/complete``.
     private(set) var completeSlots: [UInt64]?
     private(set) var crowdedSlots: Set<UInt64> = []
+    private(set) var wakeAt: Timestamp?
     private var test = OutdatedTest()
     // These read all tasks of the service or all nodes, so they are computed once per pass.
     private lazy var formerVersion = FormerVersion(of: service, tables)
@@ -183,6 +185,10 @@ private struct Pass {
 
     mutating func run(_ random: inout SeededRandom) {
         noteHomes()
+        if tables.isStopped(service), !isMutant("STOP_IGNORED") {
+            wakeAt = tables.stopTasks(of: service, now: now, &batch)
+            return
+        }
         let active = SlotTable(tables.activeTasks(of: service.id))
         let keys = active.keys
         if service.isAsleep {

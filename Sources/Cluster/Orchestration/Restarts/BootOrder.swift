@@ -3,13 +3,13 @@ import ClusterState
 import Primitives
 
 /// Keeps a replica from starting, for a limited time, while a service in its `depends_on` returns from a machine's
-/// shutdown or loss. The task is prepared meanwhile, and uses up no restarts.
+/// shutdown or loss, or from the stop of its stack. The task is prepared meanwhile, and uses up no restarts.
 extension ClusterTables {
     /// - Parameter slot: the tasks of the new task's slot.
     func awaitsDependency(_ task: ClusterTask, in slot: [ClusterTask], now: Timestamp) -> Bool {
-        guard let service = services[task.serviceID], !service.spec.dependencyKeys.isEmpty,
-            let last = lastRun(in: slot), last.hasFailed || wentWithMachine(last)
-        else { return false }
+        guard let service = services[task.serviceID], !service.spec.dependencyKeys.isEmpty else { return false }
+        if awaitsStart(of: service, now: now) { return true }
+        guard let last = lastRun(in: slot), last.hasFailed || wentWithMachine(last) else { return false }
         let hasFewAttempts = service.spec.task.restart.maxAttempts > 0
         // The time counts from the return of its node.
         if !task.isUnassigned, let node = task.nodeID.flatMap({ nodes[$0] }) {

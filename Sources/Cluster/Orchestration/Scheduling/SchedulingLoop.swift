@@ -64,6 +64,8 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
         return tasks.filter { task in
             // A removed service's task has no tie to its volumes any more, and would create empty ones elsewhere.
             if removed.contains(task.serviceID) { return false }
+            // The next pass withdraws a successor that was created in a stopped stack.
+            if tables.services[task.serviceID].map(tables.isStopped) == true { return false }
             if let restored, tables.services[task.serviceID]?.spec.stack == restored {
                 batch.explain(task, "it waits for the end of `swarmctl stack restore \(restored)`", now: now)
                 return false

@@ -39,12 +39,17 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
         for id in due {
             settled[id] = nil
             uniform.remove(id)
-            guard let service = tables.services[id], !service.spec.mode.isJob else {
+            guard let service = tables.services[id], !service.spec.mode.isJob, !tables.isStopped(service) else {
                 (memories[id], trials[id], slots[id]) = (nil, nil, nil)
                 continue
             }
             if batch.isFull {
                 agenda.repeatNextRun(id)
+                continue
+            }
+            // A new task would not wait for the dependencies.
+            if tables.awaitsStart(of: service, now: now) {
+                agenda.wake(id, at: now + OrchestrationLimits.dependencyInterval)
                 continue
             }
             let before = batch.count

@@ -22,17 +22,24 @@ extension ServiceSpec {
 extension ClusterTables {
     /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
     public func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
-        policy(of: name, on: node) { $0.orderedBackupLabels }
+        policy(of: name, on: node, in: backupLabels)
     }
 
-    /// The volume's ``KitDump`` as the labels of a policy. Nil while its service is scaled to zero: the files are then at
+    /// The ``ServiceSpec/orderedBackupLabels``, but without commands while the stack is stopped: its files are at rest.
+    public func backupLabels(of spec: ServiceSpec) -> [String: [String: String]] {
+        guard isStopped(stack: spec.stack) else { return spec.orderedBackupLabels }
+        let command = [BackupPolicy.Label.before, .service].map(\.rawValue)
+        return spec.backupLabels.mapValues { $0.filter { !command.contains($0.key) } }
+    }
+
+    /// The volume's ``KitDump`` as the labels of a policy. Nil while its service is scaled to zero or stopped: the files are then at
     /// rest, and are saved without the command.
     public func kitDump(of name: String, on node: Node, to repository: String)
         -> (service: ServiceID, labels: [String: String])?
     {
         guard let dump = policy(of: name, on: node, in: { $0.ordered($0.kitDumps) }) else { return nil }
         let runner = dump.labels[BackupPolicy.Label.service.rawValue].flatMap { service(named: $0) }
-        if (runner ?? services[dump.service])?.wantedMode == .replicated(0) { return nil }
+        if (runner ?? services[dump.service]).map(wantedMode) == .replicated(0) { return nil }
         return (dump.service, KitDump.policyLabels(dump.labels, repository: repository))
     }
 

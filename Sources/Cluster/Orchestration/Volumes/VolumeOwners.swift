@@ -94,10 +94,12 @@ extension ClusterTables {
         transfers.first { $0.phase.isMoving && $0.source == task.nodeID && $0.slots.contains(.init(of: task)) }
     }
 
-    /// Stand-ins for the tasks that sleeping services will start on the node because their volumes are there: each
+    /// Stand-ins for the tasks that sleeping and stopped services will start on the node because their volumes are there: each
     /// slot's last task, as if it had run on that node. They are never written.
     public func sleepers(on node: Node) -> [ClusterTask] {
-        routedServices.filter { $0.isAsleep && $0.spec.localVolumeTie == .firm }.flatMap { service in
+        let stopped = stacks.sorted.filter { $0.stoppedAt != nil }.flatMap { services(ofStack: $0.name) }
+        let idle = routedServices.filter { $0.isAsleep && !isStopped($0) } + stopped.filter { !$0.spec.mode.isJob }
+        return idle.filter { $0.spec.localVolumeTie == .firm }.flatMap { service in
             Set(tasks(of: service.id).map(TaskSlot.init)).sorted().compactMap { slot in
                 guard !tasks(in: slot).contains(where: \.isActive), var task = lastContainer(in: slot),
                     volumeNames(of: task, on: node).contains(where: node.hasOriginal), home(of: task) == node.id
@@ -112,7 +114,7 @@ extension ClusterTables {
     public func takesVolumesAlong(_ task: ClusterTask) -> Bool {
         guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0,
             let service = services[task.serviceID],
-            service.movesVolumes(of: task),
+            service.movesVolumes(of: task, isIdle: service.isAsleep || isStopped(service)),
             StoredFeature.refusal(of: [.volumeTransfer], in: self) == nil,
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }
@@ -125,11 +127,11 @@ extension ClusterTables {
 }
 
 extension Service {
-    fileprivate func movesVolumes(of task: ClusterTask) -> Bool {
+    fileprivate func movesVolumes(of task: ClusterTask, isIdle: Bool) -> Bool {
         // A replica's successor would not wait for the node without end, so the volumes also move between two starts.
         if spec.hasReplicaVolumes { return task.isInPlace && !task.slotVolumes.isEmpty }
         guard !spec.isSticky, spec.localVolumeTie == .firm else { return false }
-        return task.isActive ? task.status.state == .starting || task.status.state == .running : isAsleep
+        return task.isActive ? task.status.state == .starting || task.status.state == .running : isIdle
     }
 }
 

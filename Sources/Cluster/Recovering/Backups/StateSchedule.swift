@@ -69,6 +69,7 @@ extension ClusterTables {
             add(parts.compactMap(\.self).joined())
             for (name, value) in stack.variables { add("\(stack.name) \(name)=\(value)") }
             if let maintenance = stack.maintenance { add(maintenance.serialized()) }
+            if stack.stoppedAt != nil { add("\(stack.name) is stopped") }
         }
         guard let cluster else { return sum }
         var settings = Cluster(

@@ -31,7 +31,7 @@ public struct StackRestorePlan: Sendable {
             throw Failure(
                 .conflict, "a restore of \(open.stack) is under way: `swarmctl stack restore \(open.stack)` follows it")
         }
-        if let obstacle = tables.obstacle(toRestoring: stack) { throw Failure(.conflict, obstacle) }
+        if let obstacle = tables.obstacle(toStopping: stack) { throw Failure(.conflict, obstacle) }
         (restore.stack, restore.lineage, restore.since) = (stack, cluster.lineage, now)
         restore.number = (cluster.stackRestores.last?.number ?? 0) + 1
     }

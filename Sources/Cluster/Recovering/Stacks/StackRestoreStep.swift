@@ -43,7 +43,7 @@ extension StackRestore {
         switch (phase, current) {
         case (.downloading, let item?): return ask(.download, item)
         case (.downloading, nil):
-            let obstacle = tables.obstacle(toRestoring: stack)
+            let obstacle = tables.obstacle(toStopping: stack)
             return write(entering(obstacle == nil ? .stopping : .discarding, fault: obstacle, now))
         case (.stopping, _):
             // A rollback that has failed on converted data would start the converting image on the restored data.
@@ -134,26 +134,12 @@ extension ClusterTables {
         return [.update(.cluster(stored), bySpec: false)]
     }
 
-    /// Hooks and commands must neither be cut short nor run again.
-    func obstacle(toRestoring stack: String) -> String? {
-        if deployments(ofStack: stack).contains(where: { !$0.isFinished }) {
-            return "a deployment of \(stack) is under way: wait for it, or run `swarmctl stack cancel \(stack)`"
-        }
-        let job = services(ofStack: stack).first { job in
-            job.spec.isHook && tasks(of: job.id).contains { !$0.status.state.isTerminal }
-        }
-        return job.map { "\($0.spec.name) is running: wait for its end" }
-    }
-
-    /// A server that has used up its restarts on the present data gets a new task too. A failed migration does not.
     fileprivate func endsForRestore(_ task: ClusterTask) -> Bool {
         guard task.desiredState <= .running else { return false }
         guard task.status.state >= .assigned else {
             return services[task.serviceID].map { $0.update?.state == .rollbackStarted && !isUpToDate(task, of: $0) }
                 == true
         }
-        guard task.status.state.isTerminal, let spec = services[task.serviceID]?.spec else { return true }
-        return task.status.state != .complete && !task.isOfJob
-            && (!spec.isSetUp || spec.task.container.runsDatabaseServer)
+        return endsWithStack(task)
     }
 }

@@ -256,3 +256,18 @@ extension Docker.BindOptions {
         ReadOnlyForceRecursive = (recursion == .readonly).ifTrue
     }
 }
+
+extension Docker.Service {
+    /// Says why no task of a stopped stack's service starts.
+    public static func note(onStopped stack: String) -> String {
+        "stack \(stack) is stopped, so no task runs until `swarmctl stack start \(stack)`"
+    }
+
+    /// Docker's client would wait for tasks without end, unless the update is complete.
+    public mutating func showStop(toDocker isForDocker: Bool) {
+        Stopped = true
+        guard isForDocker else { return }
+        UpdateStatus = Docker.UpdateStatus(
+            State: "completed", StartedAt: UpdatedAt, CompletedAt: UpdatedAt, Message: "its stack is stopped")
+    }
+}

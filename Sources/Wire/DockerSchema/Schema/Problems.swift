@@ -20,6 +20,8 @@ extension Docker {
         public var Drill: Bool?
         /// The stacks in maintenance, sorted by name; nil if there is none.
         public var Maintenance: [MaintenanceState]?
+        /// The names of the stopped stacks, sorted; nil if there is none.
+        public var Stopped: [String]?
 
         public init(Problems: [ClusterProblem], Incomplete: String? = nil) {
             self.Problems = Problems

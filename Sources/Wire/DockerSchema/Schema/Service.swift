@@ -16,6 +16,8 @@ extension Docker {
         public var AutoscaleStatus: AutoscaleStatus?
         /// Not in Docker's API: set while the service has no tasks for lack of requests.
         public var AsleepSince: String?
+        /// Not in Docker's API: true while the service's stack is stopped, and else nil.
+        public var Stopped: Bool?
         /// Not in Docker's API: the failed tasks of replicas that have used up their restarts. Nil without such a limit.
         public var ExhaustedTasks: [String]?
         /// Set in lists, on request.

@@ -56,6 +56,7 @@ import Testing
         "POST /stacks/shop/files/read", "DELETE /stacks/shop/files",
         "POST /stacks/shop/admission", "POST /services/shop_web/update", "DELETE /services/shop_web",
         "GET /services/shop_web/logs?stdout=1", "PUT /stacks/shop/maintenance", "DELETE /stacks/shop/maintenance",
+        "POST /stacks/shop/stop", "POST /stacks/shop/start",
         "POST /services/shop_web/rebalance?dry-run=1", "POST /services/shop_web/promote",
         "POST /services/shop_web/run", "POST /services/shop_web/renew",
         "GET /tasks/TASK/logs?stdout=1",

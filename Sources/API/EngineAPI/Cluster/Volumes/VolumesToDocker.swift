@@ -35,7 +35,7 @@ extension Docker.VolumeTransfer {
         Fault = tables.fault(of: transfer)?.description
         Tasks = transfer.slots.compactMap { slot in
             guard let service = tables.services[slot.service] else { return nil }
-            if case .replicated(0) = service.wantedMode { return nil }
+            if case .replicated(0) = tables.wantedMode(of: service) { return nil }
             return Task(
                 Name: "\(service.spec.name).\(slot.number)",
                 RunsOnTarget: tables.tasks(in: slot).contains { $0.runs(on: transfer.target) })

@@ -1,0 +1,48 @@
+import ArgumentParser
+import StackClient
+import SwarmClient
+
+struct StackStop: WaitingCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "stop", abstract: "Stop a stack's tasks, and keep its services and data",
+        discussion: """
+            Services stop before those in their `depends_on`. The stack stays stopped, also through reboots, until \
+            `stack start` or `stack deploy`.
+
+            EXAMPLE: swarmctl stack stop shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var wait: WaitOptions
+    @OptionGroup var stack: StackArgument
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
+        try await engine.stop(stack: name)
+        if wait.detach { return Console.line(name) }
+        try await engine.awaitStop(ofStack: name, try wait.value())
+        if !wait.quiet { Console.line("Stack \(name) is stopped.") }
+    }
+}
+
+struct StackStart: WaitingCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "start", abstract: "Start a stack that was stopped",
+        discussion: """
+            Services start after those in their `depends_on`. Finished jobs and x-pre-deploy do not run again.
+
+            EXAMPLE: swarmctl stack start shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var wait: WaitOptions
+    @OptionGroup var stack: StackArgument
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
+        try await engine.start(stack: name)
+        if wait.detach { return Console.line(name) }
+        try await engine.awaitStart(ofStack: name, try wait.value())
+        if !wait.quiet { Console.line("Stack \(name) runs.") }
+    }
+}

@@ -1,0 +1,115 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// A stopped stack keeps its services, and loses its tasks as a sleeping service does: the slots stay, with their volumes
+/// and logs. The loops that own the tasks stop them, and fill no slot until the stack is started.
+extension ClusterTables {
+    public func isStopped(stack: String?) -> Bool { stack.flatMap { self.stack(named: $0) }?.stoppedAt != nil }
+
+    /// A command that has begun runs to its end, since its client waits for that.
+    public func isStopped(_ service: Service) -> Bool { isStopped(stack: service.spec.stack) && !service.isCommand }
+
+    /// The mode with the number of replicas that should run now.
+    public func wantedMode(of service: Service) -> ServiceMode {
+        isStopped(service) ? .replicated(0) : service.wantedMode
+    }
+
+    /// Why a stack's tasks cannot be stopped now. Hooks must neither be cut short nor run again.
+    public func obstacle(toStopping stack: String) -> String? {
+        if deployments(ofStack: stack).contains(where: { !$0.isFinished }) {
+            return "a deployment of \(stack) is under way: wait for it, or run `swarmctl stack cancel \(stack)`"
+        }
+        let job = services(ofStack: stack).first { job in
+            job.spec.isHook && tasks(of: job.id).contains { !$0.status.state.isTerminal }
+        }
+        return job.map { "\($0.spec.name) is running: wait for its end" }
+    }
+
+    /// Whether a stop of its stack vacates the task's slot. Finished work keeps its slot, and so does not run again. A
+    /// server that has used up its restarts gets a new task, but a failed migration does not.
+    package func endsWithStack(_ task: ClusterTask) -> Bool {
+        guard task.isActive else { return false }
+        guard task.status.state.isTerminal, let spec = services[task.serviceID]?.spec else { return true }
+        return task.status.state != .complete && !task.isOfJob
+            && (!spec.isSetUp || spec.task.container.runsDatabaseServer)
+    }
+
+    /// Stops the tasks of a stopped service, those that have started only after the tasks of its dependants have ended.
+    ///
+    /// - Returns: when to try again; nil if no task waits.
+    func stopTasks(of service: Service, now: Timestamp, _ batch: inout ChangeBatch) -> Timestamp? {
+        func hasStarted(_ task: ClusterTask) -> Bool { task.status.state >= .starting && !task.status.state.isTerminal }
+        let due = activeTasks(of: service.id).filter(endsWithStack).sorted { $0.id < $1.id }
+        let waits = due.contains(where: hasStarted) && awaitsDependants(service, now: now)
+        for task in due where !(waits && hasStarted(task)) { batch.add(.update(task.desiring(.shutdown))) }
+        return waits ? now + OrchestrationLimits.stopOrderInterval : nil
+    }
+
+    private func awaitsDependants(_ service: Service, now: Timestamp) -> Bool {
+        guard let stack = service.spec.stack, let since = self.stack(named: stack)?.stoppedAt,
+            since.isWithin(OrchestrationLimits.stopOrderTimeout, of: now), !isMutant("STOP_UNORDERED")
+        else { return false }
+        // Services in a cycle stop together.
+        let own = Set(allDependencies(of: service).map(\.id))
+        return services(ofStack: stack).contains { other in
+            !own.contains(other.id) && !other.spec.dependencyKeys.isEmpty
+                && tasks(of: other.id).contains { $0.isActive ? $0.isInPlace : isStopping($0) }
+                && allDependencies(of: other).contains { $0.id == service.id }
+        }
+    }
+
+    /// Whether the service's new tasks wait, because its stack was just started and a dependency is not up yet.
+    func awaitsStart(of service: Service, now: Timestamp) -> Bool {
+        guard let since = service.spec.stack.flatMap({ stack(named: $0) })?.startedAt,
+            since.isWithin(OrchestrationLimits.dependencyTimeout, of: now), !isMutant("START_UNORDERED")
+        else { return false }
+        let all = allDependencies(of: service)
+        return !all.contains { $0.id == service.id }
+            && all.contains { other in
+                // Sidecars are placed with their owners, and their node starts them in order.
+                isStarting(other) && !sidecars(of: other.spec).contains { $0.id == service.id }
+            }
+    }
+
+    private func isStarting(_ service: Service) -> Bool {
+        if service.spec.mode.isJob { return service.spec.schedule == nil && !JobProgress(service, in: self).isOver }
+        if service.wantedMode == .replicated(0) { return false }
+        let active = activeTasks(of: service.id)
+        let isOver = active.allSatisfy { task in
+            task.status.state.isTerminal && !service.spec.task.restart.covers(task)
+                && !service.isOutdated(task, on: task.nodeID.flatMap { nodes[$0] })
+        }
+        if isOver, !active.isEmpty { return false }
+        // A migration that was changed during the stop has to complete, as it did before.
+        let completes = service.spec.isSetUp && tasks(of: service.id).contains { $0.status.state == .complete }
+        return completes || !active.contains(where: isUp)
+    }
+
+    /// The direct and indirect dependencies in the service's stack. They include the service if it is in a cycle.
+    private func allDependencies(of service: Service) -> [Service] {
+        var (found, pending, seen) = ([Service](), [service], Set<ServiceID>())
+        while let next = pending.popLast() {
+            let new = dependencies(of: next).filter {
+                $0.spec.stack == service.spec.stack && seen.insert($0.id).inserted
+            }
+            (found, pending) = (found + new, pending + new)
+        }
+        return found
+    }
+}
+
+extension StateChange {
+    /// Whether the change stops or starts a stack.
+    public var stopsOrStartsStack: Bool {
+        func isStopped(_ object: ClusterObject?) -> Bool {
+            if case .stack(let record) = object { record.stoppedAt != nil } else { false }
+        }
+        return isStopped(before) != isStopped(after)
+    }
+}
+
+extension Timestamp {
+    /// The time may come from another manager, whose clock is ahead.
+    fileprivate func isWithin(_ limit: Duration, of now: Timestamp) -> Bool { max(now - self, self - now) < limit }
+}
