@@ -49,7 +49,7 @@ struct TrafficOptions: ParsableArguments {
 extension Docker.Service {
     /// Explains why a sleeping or stopped service has no running tasks; nil for other services.
     func sleepNote(now: Timestamp) -> String? {
-        if isStopped { return "\(Spec.Name ?? ID): \(Docker.Service.note(onStopped: stack ?? ""))" }
+        if isStopped { return "\(Spec.Name ?? ID): its stack is stopped" }
         return AsleepSince.map {
             "\(Spec.Name ?? ID): fell asleep \(Humanize.ago($0, now: now).lowercasedFirst); the next request wakes it"
         }

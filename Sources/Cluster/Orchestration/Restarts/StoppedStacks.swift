@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Deploying
 import Primitives
 
 /// A stopped stack keeps its services, and loses its tasks as a sleeping service does: the slots stay, with their volumes

@@ -60,6 +60,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case clientRolledBack, clientEndedWhole, imageAwaitedHook, storeRolledBack, rollbackUndone
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
     case fullDiskFreedByUpdate, fullDiskKeptOldTasks
+    case stackStopped, stackStartedInOrder
     case clusterConverged, servicesConverged
 }
 

@@ -39,6 +39,19 @@ import Testing
         #expect(try world.view().AwaitsPoll == nil && world.running["shop"] == commit(head))
     }
 
+    @Test mutating func aCommitWaitsForTheStartOfAStoppedStack() throws {
+        try deployFirst()
+        world.serve(["main": 2])
+        for isStopped in [true, false] {
+            var record = try #require(world.tables.stack(named: "shop"))
+            record.stoppedAt = isStopped ? world.now : nil
+            let isApplied = world.apply([.update(.stack(record), bySpec: false)])
+            try #require(isApplied)
+            world.run(seconds: 130)
+            #expect(world.running["shop"] == commit(isStopped ? 1 : 2))
+        }
+    }
+
     @Test mutating func stacksOfOneRepositoryShareItsPolls() throws {
         world.serve(["main": 1])
         for name in ["a", "b", "c"] { try world.follow(name) { $0.URL = "git@git.example:shop.git" } }

@@ -121,6 +121,17 @@ import Testing
         #expect(world.notices.first?.summary.hasSuffix("without a verdict") == true)
     }
 
+    @Test mutating func `A stop ends the watch without a verdict, and holds further updates`() throws {
+        try add()
+        try update(["web": "late"], seconds: 15)
+        var record = StackRecord(id: StackID(value: 5), name: "shop")
+        record.stoppedAt = world.now
+        try world.apply([.create(.stack(record))])
+        try world.pass(seconds: 320)
+        #expect(world.notices.count == 1 && world.notices.first?.summary.hasSuffix("without a verdict") == true)
+        #expect(world.hold("shop_web") == .stackStopped)
+    }
+
     @Test mutating func `Crashes do not count if the former image had them, and are no success either`() throws {
         try add { $0.task.container.image = "\(Self.web)@sha256:late-before" }
         try world.pass(seconds: 30)

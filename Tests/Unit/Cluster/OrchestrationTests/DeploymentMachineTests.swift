@@ -44,6 +44,24 @@ import Testing
         #expect(order(step("a"), step("b", "b:2", hook: true, after: "a"), step("w", hook: true)) == "aBbWw")
     }
 
+    @Test func `A stopped stack gets no hook, and so no new image that has one`() throws {
+        let plan = DeploymentPlan(services: [step("d", "db:2"), step("w", hook: true, after: "d")])
+        func events(over image: String) -> [DeploymentEvent] {
+            var machine = DeploymentMachine(plan, stack: "shop", timeout: nil)
+            var seen = Observation(now: .zero) { _, _ in .due(isAsleep: false) }
+            (seen.isStopped, seen.image) = (true, { _ in image })
+            while true {
+                switch machine.next(seen) {
+                case .perform(_, _, let event), .record(let event): machine.record(event)
+                default: return machine.events
+                }
+            }
+        }
+        #expect(events(over: "app:2").map(\.kind) == [.written, .written, .finished])
+        #expect(events(over: "app:2")[1].warnings.count == 1)
+        #expect(events(over: "app:1").map(\.kind) == [.written, .failed])
+    }
+
     private func end(
         _ verdict: Ending.Verdict, rollsBack: Bool = true, _ obstacles: [Ending.Step: Ending.Obstacle] = [:]
     ) -> (steps: [Ending.Step], outcome: Ending.Outcome) {
