@@ -14,6 +14,9 @@ import Testing
 
     init() throws {
         world = try World(nodes: 2)
+        for node in world.tables.nodes.sorted {
+            try world.update(node) { $0.description?.engineVersion = EngineVersion.current.description }
+        }
         web = try world.service(mode: .replicated(2)) {
             let source = Mount.Source.bind(path: Self.path, propagation: .rprivate, createsSource: false)
             $0.task.container.mounts = [Mount(source: source, target: "/uploads")]

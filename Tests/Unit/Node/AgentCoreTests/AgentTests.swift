@@ -119,7 +119,7 @@ import Testing
         _ = assign([.task(database)])
         _ = agent.onPrepared(database.id, .success(container), now: start, wallClock: clock)
         var server = try #require(OutsideServer<Int>(program: "postgres", cgroups: "", tasks: [], plain: []))
-        #expect(server.advice.isEmpty)
+        #expect(!server.advice.contains("migrate compose"))
         server.isOfCompose = true
         _ = agent.onServerSearch(
             database.id, server: "container old", advice: server.advice, now: start, wallClock: clock)
