@@ -62,6 +62,10 @@ public struct ComposeLoader: Sendable {
     public var addsRouteOptions = true
     /// The cluster's networks in which no rule for the way out can be enforced, so that editions give none.
     public var macvlanNetworks: Set<String> = []
+    /// The absolute paths of the compose files. If there are any, the plan gets its ``StackPlan/kept``.
+    public var keptPaths: [String] = []
+    /// Set if these are the files that are read.
+    var kept: KeptProject?
     /// Warnings about the `.env` files.
     var diagnostics = Diagnostics()
     private(set) var keepsVariables = false
@@ -87,10 +91,17 @@ public struct ComposeLoader: Sendable {
             source = fallback.source
         }
         loader = loader.withProjectName(in: files)
-        let project = try loader.project(files)
+        var project = try loader.project(files)
+        let written = project.root
+        project.diagnostics.inputs.lineNames = []
+        try kept?.substituteDeployed(in: &project, loader)
         var reader = StackReader(
             loader: loader, project: project, stack: try loader.stackName(project.root), isPartial: false)
         var plan = try reader.read(project.root)
+        if kept != nil { try KeptProject.checkKept(in: plan, at: Place(file: files[0].name)) }
+        if keptPaths.count == files.count { plan.kept = KeptProject(files, root: written, plan, reader) }
+        kept?.restoreBinds(in: &plan)
+        plan.isFromKeptFiles = kept != nil
         plan.nameSource = source
         plan.storedSecrets = clearText.stored
         let used = reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines)

@@ -105,6 +105,7 @@ struct Diagnostics {
     /// By service name; see ``StackPlan/interpretedLines``.
     var interpretedLines: [String: [InterpretedLine]] = [:]
     var missingValues: [MissingValue] = []
+    var inputs = KeptInputs()
     /// The profiles of each service that has some, by its written key.
     var profiles: [String: [String]] = [:]
     var optionalFiles: Set<String> = []

@@ -53,6 +53,10 @@ public struct StackPlan: Hashable, Sendable {
     /// whether a service bound the API's socket when it was created.
     public var unstatedAttachable: Set<String> = []
     public var listedRanges: [ListedRanges] = []
+    /// The files that a deployment leaves with the managers.
+    public var kept: KeptProject?
+    /// Whether it was read from kept files, whose paths mean nothing on this machine.
+    public var isFromKeptFiles = false
 }
 
 /// A bind whose source is a relative path in the compose file.
@@ -70,6 +74,8 @@ public struct RelativeBind: Hashable, Sendable {
     /// Whether the file says `rw` or `read_only: false`.
     public var asksToWrite: Bool
     public var place: Place
+    /// Takes the place of a look at ``path`` if the plan is from kept files.
+    public var keptSource = DataFolders.Source.missing
 }
 
 extension StackPlan {

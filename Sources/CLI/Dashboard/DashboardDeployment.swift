@@ -1,4 +1,3 @@
-import Compose
 import StackClient
 import SwarmClient
 
@@ -8,7 +7,6 @@ extension EngineClient {
     /// - Returns: ``DashboardLine``s with its output. The last line is a problem or `{"done":true}`.
     /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
     func deploy(_ draft: StackDraft) async throws -> AsyncThrowingStream<[UInt8], any Error> {
-        let plan = try await confirmedPlan(of: draft)
         // A slow reader loses old lines, never the outcome.
         let (lines, continuation) = AsyncThrowingStream.makeStream(
             of: [UInt8].self, bufferingPolicy: .bufferingNewest(DashboardLimits.pieces))
@@ -17,10 +15,11 @@ extension EngineClient {
                 continuation.yield(with: Result { try DashboardLine(text: String(line)).bytes })
             }
         }
+        let deployment = try await confirmedDeployment(of: draft, output: output)
         // The task is never cancelled. It ends anyway, because the deployment's waits have a timeout.
         Task {
             do {
-                try await run(draft, plan, output: output)
+                if let failure = await deployment.run().failure { throw failure }
                 continuation.yield(Array("{\"done\":true}\n".utf8))
             } catch {
                 continuation.yield(with: Result { try DashboardLine(problem: CommandFailure.text(of: error)).bytes })

@@ -26,6 +26,8 @@ package struct OneOffCommand {
         var plan = files
         // A dependency may fail until the command has set it up.
         plan.rollsBack = false
+        // It deploys only a part of the files.
+        plan.kept = nil
         deployment = StackDeployment(plan, policy, engine)
     }
 

@@ -7,7 +7,7 @@ package import SwarmClient
 /// ``DeploymentReview``, ``PreparedDeployment``, and the ``DeploymentOutcome`` of its ``Rollout``.
 ///
 /// A phase that fails returns no value, so it notes what has to be undone in the ``DeploymentJournal``.
-package struct StackDeployment {
+package struct StackDeployment: Sendable {
     package let plan: StackPlan
     let policy: DeploymentPolicy
     let engine: EngineClient

@@ -4,7 +4,7 @@ import DockerSchema
 package import SwarmClient
 import Synchronization
 
-/// A compose text without a file, such as one from the dashboard's editor.
+/// The texts in the dashboard's editor.
 package struct StackDraft: Codable, Hashable {
     var name: String
     var compose: String
@@ -13,45 +13,33 @@ package struct StackDraft: Codable, Hashable {
     /// Whether the stack's services and objects that the text lacks are removed, as with `--prune`.
     var prune: Bool?
 
-    fileprivate var prunes: Bool { prune == true }
+    /// The texts of the other kept files, by name. Without it, ``compose`` is the only compose file.
+    var files: [String: String]?
+    /// The ``StackText/version`` that the edit began with, and those that it has deployed.
+    var versions: [String]?
+    /// The ``StackDraftPreview/questions`` to which the user has agreed.
+    var accepted: [String]?
 
-    /// - Throws: ``CommandFailure`` with line and column.
-    fileprivate func plan(_ kept: KeptValues) throws -> StackPlan {
-        var plan: StackPlan
-        do {
-            plan = try ComposeLoader.load(
-                standalone: ComposeFile(name: "compose.yml", bytes: Array(compose.utf8)), stack: name,
-                variables: kept.variables, stored: kept.stored)
-        } catch { throw CommandFailure(error.description) }
-        guard !plan.isBlank else { throw CommandFailure("no services to deploy: add some under services:") }
-        plan.labelEncryptedSettings()
-        plan.warnings += try plan.exposures().map { ComposeWarning($0, at: Place(file: "compose.yml"), cause: .hint) }
-        return plan
-    }
-
-    /// A hash of the draft and of the objects that its deployment concerns. Valid only in this process.
-    fileprivate func fingerprint(_ plan: StackPlan, _ objects: StackObjects) -> String {
-        var hasher = Hasher()
-        hasher.combine([name, compose, "\(prunes)"])
-        hasher.combine(plan.services.map(\.storedValues))
-        hasher.combine(plan.storedSecrets)
-        let names = Set(
-            plan.services.map(\.spec.name) + plan.networks.map(\.name) + (plan.secrets + plan.configs).map(\.name))
-        func isConcerned(_ object: String?, _ labels: [String: String]?) -> Bool {
-            labels?[StackLabels.namespace] == name || names.contains(object ?? "")
+    fileprivate func deployment(_ engine: EngineClient, output: CommandOutput) async throws -> KeptDeployment {
+        var stack = try await KeptStack(name, takesLastFiles: files != nil, engine)
+        let first = stack.project.notes.composeFiles.first
+        if files == nil { stack.project.notes.composeFiles = Array(stack.project.notes.composeFiles.prefix(1)) }
+        var texts = files ?? [:]
+        for path in stack.project.editablePaths {
+            guard let text = path == first ? compose : texts.removeValue(forKey: stack.project.name(of: path)) else {
+                continue
+            }
+            // A browser's editor ends every line with \n.
+            let former = FileText.decoded(stack.project.files[path] ?? []) ?? ""
+            let own = former.contains("\r\n") ? text.replacing("\n", with: "\r\n") : text
+            if own != former { stack.project.edit(path, to: Array(own.utf8)) }
         }
-        var specs: [String: Docker.ServiceSpec] = [:]
-        for service in objects.services where isConcerned(service.Spec.Name, service.Spec.Labels) {
-            if service.isPreDeploy { continue }
-            var spec = service.Spec
-            // The autoscaler changes the count at any time.
-            if ServiceSpec(routesOf: spec).isAutoscaled { spec.Mode = nil }
-            specs[service.ID] = spec
+        if let name = texts.keys.min() {
+            throw CommandFailure("\(name) is no longer one of the stack's files: begin another edit")
         }
-        hasher.combine(specs)
-        hasher.combine(Set(objects.networks.filter { isConcerned($0.Name, $0.Labels) }.map(\.Id)))
-        hasher.combine(Set((objects.secrets + objects.configs).filter { isConcerned($0.Spec.Name, $0.Spec.Labels) }))
-        return String(UInt(bitPattern: hasher.finalize()), radix: 16)
+        var engine = engine
+        engine.output = output
+        return try await KeptDeployment(stack, prunes: prune == true, engine)
     }
 }
 
@@ -60,6 +48,20 @@ package struct StackText: Codable, Hashable {
     package var compose: String
     /// Notes on the parts that are missing from the text.
     package var notes: [String]
+    /// The name of the kept file that ``compose`` is, and the other files by name.
+    var name: String?
+    var files: [String: String]?
+    var version: String?
+
+    fileprivate init(_ stack: KeptStack) {
+        let project = stack.project
+        let texts = project.editablePaths.map {
+            (project.name(of: $0), FileText.decoded(project.files[$0] ?? []) ?? "")
+        }
+        (name, compose) = texts.first ?? ("", "")
+        (notes, version) = (stack.exportNotes ?? [], stack.version)
+        files = Dictionary(texts.dropFirst()) { first, _ in first }
+    }
 
     package init(_ stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) throws {
         notes = [
@@ -116,94 +118,60 @@ package struct StackDraftPreview: Codable, Hashable {
     var seen: String
     /// The command that deploys the same text.
     var command: String
+    /// The statements to which the user must agree, see ``StackDraft/accepted``.
+    var questions: [String]
+    /// The ``StackText/version`` after the deployment.
+    var version: String
 }
 
 extension EngineClient {
     package func stackSource(_ name: String) async throws -> StackText {
-        let objects = try await stackObjects()
-        guard !objects.services(of: name).isEmpty else {
+        let stack = try await KeptStack(name, self)
+        guard stack.hasServices || stack.exportNotes == nil else {
             var failure = CommandFailure("stack \(name) has no services")
             failure.httpStatus = 404
             throw failure
         }
-        let kept = try await keptValues(of: name, objects)
-        var source = try StackText(name, kept.objects, procedures: kept.procedures)
-        kept.complete(&source)
-        do {
-            let plan = try StackDraft(name: name, compose: source.compose).plan(kept)
-            // The preview that precedes a deployment shows the warnings.
-            source.note(try await deployment(of: plan, prunes: false, output: CommandOutput { _ in }).preview())
-        } catch {
+        var (source, muted) = (StackText(stack), self)
+        // The preview that precedes a deployment shows the warnings.
+        muted.output = CommandOutput { _ in }
+        do { source.note(try await KeptDeployment(stack, muted).deployment.preview()) } catch {
             source.notes.append("This text could not be compared with the stack: \(CommandFailure.text(of: error))")
         }
         return source
     }
 
     package func preview(_ draft: StackDraft) async throws -> StackDraftPreview {
-        let objects = try await stackObjects()
-        let plan = try draft.plan(try await keptValues(of: draft.name, objects))
         let text = Mutex("")
         let output = CommandOutput { piece in text.withLock { $0 += piece } }
-        try await refuseNewRepositories(of: plan)
-        // The fingerprint is taken first, so that a concurrent change invalidates it.
-        let seen = draft.fingerprint(plan, objects)
-        output.warn(of: plan.warnings)
-        let dryRun = try await DryRun(deployment(of: plan, prunes: draft.prunes, output: output))
-        let preview = try await dryRun.preview()
-        (preview.lines + dryRun.survey.caveats(of: preview)).forEach(output.line)
+        let kept = try await draft.deployment(self, output: output)
+        let review = try await kept.review(known: draft.versions)
+        if draft.versions?.contains(kept.stack.version) == false { kept.stack.textDifference.forEach(output.line) }
+        review.lines.forEach(output.line)
+        let command =
+            draft.files == nil || kept.stack.exportNotes != nil
+            ? "deploy -c compose.yml --resolve-image changed" : "edit"
         return StackDraftPreview(
-            text: text.withLock { $0 }, isSame: !preview.hasChanges, seen: seen,
-            command: "swarmctl stack deploy -c compose.yml --resolve-image changed \(draft.prunes ? "--prune " : "")"
-                + plan.name)
+            text: text.withLock { $0 }, isSame: !review.preview.hasChanges, seen: kept.fingerprint,
+            command: "swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
+            questions: review.questions, version: kept.stack.project.version)
     }
 
-    /// - Returns: the plan for ``run(_:_:output:)``.
-    /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
-    package func confirmedPlan(of draft: StackDraft) async throws -> StackPlan {
-        let plan = try draft.plan(try await keptValues(of: draft.name, try await stackObjects()))
-        try await checkSeen(draft, plan)
-        return plan
-    }
-
-    package func run(_ draft: StackDraft, _ plan: StackPlan, output: CommandOutput) async throws {
-        try await refuseNewRepositories(of: plan)
-        let deployment = deployment(of: plan, prunes: draft.prunes, output: output)
-        // Another deployment may change the stack while this one waits for its turn.
-        let outcome = await deployment.run(confirm: { try await checkSeen(draft, plan) })
-        if let failure = outcome.failure { throw failure }
-    }
-
-    /// Adding a backup repository would take credentials from the dashboard's environment, and print a password only
-    /// once.
-    private func refuseNewRepositories(of plan: StackPlan) async throws {
-        guard let location = try await BackupRepositories.missing(for: plan, self).first else { return }
-        throw CommandFailure(
-            "x-backup names the repository \(location), which the cluster does not have: add it first with "
-                + "`swarmctl volume repository add`")
-    }
-
-    private func keptValues(of stack: String, _ objects: StackObjects) async throws -> KeptValues {
-        // A new stack has no revisions, and its name is yet to be checked.
-        let hooks = objects.services(of: stack).isEmpty ? [] : try await procedures(ofStack: stack)
-        var kept = KeptValues(of: stack, objects, procedures: hooks)
-        kept.stored = try await variables(ofStack: stack)
-        return kept
-    }
-
-    private func checkSeen(_ draft: StackDraft, _ plan: StackPlan) async throws {
+    /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview, and the user has
+    ///   agreed to its questions.
+    package func confirmedDeployment(of draft: StackDraft, output: CommandOutput) async throws -> KeptDeployment {
         guard let seen = draft.seen else { throw CommandFailure("nothing was deployed: preview the changes first") }
-        guard seen == draft.fingerprint(plan, try await stackObjects()) else {
-            throw CommandFailure(
-                "nothing was deployed, because the text or stack \(plan.name) has changed since the preview: preview "
-                    + "the changes again")
+        let kept = try await draft.deployment(self, output: output)
+        guard seen == kept.fingerprint else { throw KeptDeployment.outdatedPreview(of: draft.name) }
+        guard kept.stack.project.isUntrusted || draft.versions?.contains(kept.stack.version) == false else {
+            return kept
         }
-    }
-
-    /// Only changed images are resolved, so that an edit does not also deploy a tag that has moved.
-    private func deployment(of plan: StackPlan, prunes: Bool, output: CommandOutput) -> StackDeployment {
-        var engine = self
-        engine.output = output
-        return StackDeployment(plan, DeploymentPolicy(resolution: .changed, prunes: prunes), engine)
+        let again = try await preview(draft)
+        guard again.seen == seen else { throw KeptDeployment.outdatedPreview(of: draft.name) }
+        if let open = again.questions.first(where: { draft.accepted?.contains($0) != true }) {
+            throw CommandFailure("nothing was deployed, because you have not agreed to this: \(open)")
+        }
+        return kept
     }
 
     package func stackObjects() async throws -> StackObjects {
@@ -216,7 +184,7 @@ extension EngineClient {
 
 extension StackSurvey {
     /// The effects of editing a ``StackText`` that a comparison of specs cannot show.
-    fileprivate func caveats(of preview: StackPreview) -> [String] {
+    func caveats(of preview: StackPreview, isExport: Bool) -> [String] {
         let changed = Set(preview.services.filter { $0.action != .none }.map(\.name))
         var (lines, unprepared): ([String], [String]) = ([], [])
         for service in plan.services where changed.contains(service.spec.name) {
@@ -230,6 +198,7 @@ extension StackSurvey {
             {
                 lines.append("WARNING: \(name) keeps running the same image: remove @sha256:… to get \(new.name)")
             }
+            guard isExport else { continue }
             let unconditional = service.dependencies.filter { $0.condition == .started }
                 .map { "\(plan.name)_\($0.service)" }.filter(changed.contains)
             if !unconditional.isEmpty {

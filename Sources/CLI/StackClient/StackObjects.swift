@@ -7,7 +7,7 @@ import Primitives
 package import SwarmClient
 
 /// A snapshot of the cluster's objects, and their translation for the planner. Only ``look(_:)`` does I/O.
-package struct StackObjects {
+package struct StackObjects: Sendable {
     package enum PayloadKind: String {
         case secrets
         case configs

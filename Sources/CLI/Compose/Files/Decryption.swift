@@ -61,6 +61,10 @@ public final class ClearText: Sendable {
 
     func note(stored: [String: String]) { state.withLock { $0.stored = stored } }
 
+    func note(values: [String]) {
+        state.withLock { for value in values where !value.isEmpty { $0.values[value] = [] } }
+    }
+
     /// Replaces each of the values in a text, the longest first.
     public static func masking(_ values: [String], in text: String) -> String {
         values.sorted { $0.utf8.count > $1.utf8.count }.reduce(text) { $0.replacing($1, with: mask) }

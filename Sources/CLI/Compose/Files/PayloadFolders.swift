@@ -9,6 +9,8 @@ enum PayloadFolders {
             let section = kind.rawValue + "s"
             for object in try Field(root: root)[section]?.members() ?? [] where object["external"] == nil {
                 guard let file = object["file"], try isFolder(file, loader) else { continue }
+                diagnostics.inputs.folders.insert(
+                    try loader.absolutePath(file.text(), from: loader.folder, of: file) + "/.")
                 diagnostics.warn(
                     "\(file.path) is a folder, so it is bound read-only like a volume, and not stored as a \(kind)",
                     at: file.place, cause: .hint)

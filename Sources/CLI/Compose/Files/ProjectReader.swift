@@ -76,6 +76,7 @@ struct ProjectReader {
         var root = try reader.read(file.bytes)
         try root.checkUses(ofUntrusted: diagnostics.untrustedVariables)
         diagnostics.budget = reader.budget
+        if !loader.keptPaths.isEmpty { diagnostics.inputs.note(root) }
         try RelativePaths.resolve(in: &root, from: folder, project: loader.folder)
         try ComposeSpelling.translate(in: &root)
         return root
@@ -239,6 +240,7 @@ extension ProjectReader {
         let key = "\(scope.number) \(path)"
         if let known = extendedFiles[key] { return known }
         let file = try file(at: path, named: field)
+        diagnostics.inputs.files[path] = file.bytes
         let parent = ProjectFolder.parent(of: path)
         let source = Source(name: file.name, folder: parent, root: try parse(file, from: parent, scope))
         extendedFiles[key] = source
@@ -306,10 +308,17 @@ extension ProjectReader {
             number: scopes, folder: parent ?? ProjectFolder.parent(of: start), environment: scope.environment,
             trail: scope.trail + [start])
         scopes += 1
-        let variables = try variables(of: own.variables, inner, from: scope.folder)
+        let sources = (own.variables ?? []).compactMap(\.element.text)
+        let key = (["include"] + inner.trail + [inner.folder] + sources).joined(separator: "\n")
+        let variables = try variables(of: own.variables, inner, key: key, from: scope.folder)
         inner.environment.merge(variables) { outer, _ in outer }
+        diagnostics.inputs.scopes[key] = (Set(variables.keys), scope.environment, inner.environment)
         var files: [ComposeFile] = []
-        for field in paths { files.append(try file(at: try path(field, from: scope.folder), named: field)) }
+        for field in paths {
+            let path = try path(field, from: scope.folder)
+            files.append(try file(at: path, named: field))
+            diagnostics.inputs.files[path] = files.last?.bytes
+        }
         var model = try read(files, in: inner)
         let known = inner.environment.filter { variables[$0.key] != nil }
         try model.change(["services", "*", "environment"]) { Self.complete(&$0, from: known) }
@@ -328,10 +337,12 @@ extension ProjectReader {
 
     /// Reads the variables of `env_file`, or else of `.env` in the included project's directory.
     private mutating func variables(
-        of names: [Field]?, _ scope: Scope, from folder: String
+        of names: [Field]?, _ scope: Scope, key: String, from folder: String
     ) throws(ComposeError) -> [String: String] {
         var files: [ComposeFile] = []
-        if let names {
+        if let file = loader.kept?.file(ofInclude: key) {
+            files = [file]
+        } else if let names {
             for field in names where try field.nonEmptyText() != "/dev/null" {
                 files.append(try file(at: try path(field, from: folder), named: field))
             }

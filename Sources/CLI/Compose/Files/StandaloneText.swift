@@ -1,36 +1,40 @@
 extension ComposeLoader {
-    /// Loads a compose text that has no folder and no environment, such as one from a browser.
+    /// Loads a compose text that has no folder and no environment.
     ///
-    /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or another variable than those given.
-    public static func load(
-        standalone file: ComposeFile, stack: String, variables: [String: String] = [:],
-        stored: StoredVariables = StoredVariables()
-    )
-        throws(ComposeError) -> StackPlan
-    {
-        var loader = ComposeLoader(stack: stack, environment: variables, folder: "/") { _ in
+    /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or a variable.
+    public static func load(standalone file: ComposeFile, stack: String) throws(ComposeError) -> StackPlan {
+        let loader = ComposeLoader(stack: stack, environment: [:], folder: "/") { _ in
             throw UnreadableFile.other("this text cannot use files")
         }
-        try loader.addEnvironment(stored: stored, for: [file])
-        let known = loader.environment.merging(["COMPOSE_PROJECT_NAME": stack]) { $1 }
+        try loader.check(standalone: file, stored: StoredVariables(), hasVolumesForFolders: false)
+        return try loader.load([file])
+    }
+
+    func check(standalone file: ComposeFile, stored: StoredVariables, hasVolumesForFolders: Bool) throws(ComposeError) {
+        let known = environment.merging(["COMPOSE_PROJECT_NAME": stack ?? ""]) { $1 }
         var reader = YAMLReader(file: file.name, variables: known)
         reader.budget.startClock()
-        do throws(ComposeError) {
-            try StandaloneText.check(Field(root: try reader.read(file.bytes)), stored: Set(stored.values.keys))
-            var plan = try loader.load([file])
-            plan.warnings = plan.warnings.map { loader.clearText.masked($0) }
-            return plan
-        } catch { throw loader.clearText.masked(error) }
+        let root = Field(root: try reader.read(file.bytes))
+        try StandaloneText.check(root, stored: Set(stored.values.keys), takesFolders: hasVolumesForFolders)
     }
 }
 
 /// Finds the settings that depend on the machine that reads the text. The loader would resolve some of them against a
 /// wrong folder, or omit them. Values of a wrong type are left to the loader.
 private enum StandaloneText {
-    static func check(_ root: Field, stored: Set<String>) throws(ComposeError) {
+    static func check(_ root: Field, stored: Set<String>, takesFolders: Bool) throws(ComposeError) {
         try checkVariables(root)
         try refuse(root.written("include"), "copy the included services into this text")
-        for service in Field.children(of: root["services"]) { try check(service: service, stored: stored) }
+        for service in Field.children(of: root["services"]) {
+            try check(service: service, stored: stored)
+            for mount in Field.children(of: service["volumes"]) {
+                let source = mount["type"]?.element.text == "bind" ? mount["source"] : nil
+                let first = (source ?? mount).element.text?.first
+                if first == "~" || !takesFolders && (source != nil || first == ".") {
+                    try checkAbsolute(source ?? mount)
+                }
+            }
+        }
         for section in ["secrets", "configs"] {
             for object in Field.children(of: root[section]) {
                 let advice = "create the \(section.dropLast()) first and write external: true, or write content:"
@@ -56,10 +60,6 @@ private enum StandaloneText {
                 !["", "unconfined", "builtin"].contains(text.dropFirst("seccomp:".count))
             else { continue }
             try refuse(option, "deploy this stack with `swarmctl stack deploy`")
-        }
-        for mount in Field.children(of: service["volumes"]) {
-            if mount["type"]?.element.text == "bind" { try checkAbsolute(mount["source"]) }
-            if [".", "~"].contains(mount.element.text?.first) { try checkAbsolute(mount) }
         }
         let hooks = ["pre_start", "post_start", "pre_stop"].flatMap { Field.children(of: service[$0]) }
         for hook in hooks + [service["x-pre-deploy"]].compactMap({ $0 }) {

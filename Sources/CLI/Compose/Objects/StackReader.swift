@@ -224,12 +224,15 @@ struct StackReader {
     /// - Parameter limit: what the error says of a file that is too large to be read.
     /// - Returns: the content, and the file name as shown in messages.
     mutating func contents(
-        of path: String, namedBy field: Field, limit: String = "a file has at most \(ComposeLimits.fileBytes) bytes"
+        of path: String, namedBy field: Field, isKept: Bool = true,
+        limit: String = "a file has at most \(ComposeLimits.fileBytes) bytes"
     ) throws(ComposeError) -> (name: String, bytes: [UInt8]) {
         let path = try absolutePath(path, of: field)
         let name = project.folder.shown(path)
         do {
-            return (name, try loader.readFile(path))
+            let bytes = try loader.readFile(path)
+            if isKept { diagnostics.inputs.files[path] = bytes }
+            return (name, bytes)
         } catch UnreadableFile.isLarger {
             throw diagnostics.budget.refuse(field.error("names \(name), which is too large: \(limit)"))
         } catch {
@@ -389,7 +392,7 @@ extension StackReader {
         switch field.key {
         case "file":
             let file = try contents(
-                of: try field.nonEmptyText(), namedBy: field,
+                of: try field.nonEmptyText(), namedBy: field, isKept: false,
                 limit: "a \(kind.rawValue) has at most \(kind.limitBytes) bytes")
             try diagnostics.budget.spend(using: file, at: field.place)
             let opened = try open(file, isVariables: false, choice: decrypts, at: field.place).file

@@ -73,6 +73,14 @@ extension ServiceReader {
             }
         }
         guard let path else { throw item.error("has no path") }
+        let place = (try? stack.absolutePath(path.nonEmptyText(), of: path)) ?? ""
+        if let kept = stack.loader.kept, kept.notes.encryptedFiles.contains(place) {
+            let values = kept.decrypted[place] ?? [:]
+            (stack.diagnostics.inputs.files[place], stack.diagnostics.inputs.decrypted[place]) = (
+                kept.files[place], values
+            )
+            return (values, [:])
+        }
         guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired, decrypts: decrypts) else {
             stack.diagnostics.missingValues.append(
                 MissingValue(
@@ -87,18 +95,23 @@ extension ServiceReader {
                 file.text, file: file.name, environment: outside.merging(known) { own, _ in own },
                 diagnostics: &stack.diagnostics)
             stack.loader.clearText.note(found.values, of: file.opened)
+            if file.opened != nil { stack.diagnostics.inputs.decrypted[place] = found.values }
             return found
         }
         try stack.diagnostics.budget.spend(envFile: file.text, at: path.place)
         var found: [String: String] = [:]
         for variable in try EnvironmentFile.variables(in: file.text, file: file.name) {
             let value = variable.value ?? outside[variable.key]
-            if variable.value == nil { stack.diagnostics.variablesInLines.insert(variable.key) }
+            if variable.value == nil {
+                stack.diagnostics.variablesInLines.insert(variable.key)
+                stack.diagnostics.inputs.lineNames.insert(variable.key)
+            }
             let bytes = variable.key.utf8.count + (value?.utf8.count ?? 0)
             try stack.diagnostics.budget.spend(values: 1, bytes: bytes, at: path.place)
             if let value { found[variable.key] = value }
         }
         stack.loader.clearText.note(found, of: file.opened)
+        if file.opened != nil { stack.diagnostics.inputs.decrypted[place] = found }
         return (found, [:])
     }
 

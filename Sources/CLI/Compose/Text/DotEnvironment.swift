@@ -14,6 +14,8 @@ struct DotEnvironment {
     private var unset: [String] = []
     /// An untrusted stored variable that the current line uses.
     private var untrusted: String?
+    /// The current value before interpolation, if it uses variables.
+    private var template: String?
 
     /// - Parameters:
     ///   - environment: takes precedence over the file for interpolation, and supplies the value of a bare `KEY`.
@@ -103,6 +105,7 @@ struct DotEnvironment {
         guard rest.first != nil, rest.first != "\n" else {
             if let value = variables[name] {
                 diagnostics.variablesInLines.insert(name)
+                diagnostics.inputs.lineNames.insert(name)
                 try diagnostics.budget.spend(bytes: value.utf8.count, at: start)
                 found[name] = value
             }
@@ -114,9 +117,10 @@ struct DotEnvironment {
         let sign = place.column
         skipBlanks()
         let isQuoted = rest.first == "'" || rest.first == "\""
-        (unset, untrusted) = ([], nil)
+        (unset, untrusted, template) = ([], nil, nil)
         let value = try value(at: place, isAfterBlank: place.column > sign)
         if let untrusted { diagnostics.untrustedVariables[name] = untrusted }
+        if let template { diagnostics.inputs.templates[name, default: []].append(template) }
         if !unset.isEmpty {
             diagnostics.incompleteLines[name] = start
             diagnostics.unsetInLines[start] = unset
@@ -216,6 +220,8 @@ struct DotEnvironment {
             let names = Element.variableNames(in: text)
             diagnostics.fileVariables.formUnion(names.filter { found[$0] != nil })
             diagnostics.variablesInLines.formUnion(names)
+            diagnostics.inputs.lineNames.formUnion(names)
+            if !names.isEmpty { template = text }
             untrusted = names.compactMap { diagnostics.untrustedVariables[$0] }.first
         }
         return outcome.text

@@ -1,6 +1,6 @@
 // The editor that deploys a stack after showing the difference.
 "use strict";
-const exampleStack = "services:\n  web:\n    image: nginx\n    ports: [\"8080:80\"]\n    deploy:\n      replicas: 2";
+const exampleStack = "services:\n  web:\n    image: nginx\n    x-http: shop.example.com\n    deploy:\n      replicas: 2";
 
 const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
 
@@ -39,19 +39,32 @@ function deployView(closed, edited = "") {
   // Ends the wait for the deployment that is under way.
   let waiting = null;
   const stop = Object.assign(button("Stop waiting", () => waiting.abort()), {hidden: true});
+  // The editors of the stack's other kept files by name, and the versions of the files that the user has seen or deployed.
+  const others = new Map(), otherFiles = box("files"), title = element("span", {}, "Compose file"), questions = box("files");
+  let versions;
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name),
-    element("label", {}, "Compose file", compose), box("controls", preview, start, stop,
-      element("label", {}, prune, "Remove what the file lacks"))), box("", overwritten, notes, state, output, line));
-  const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked});
+    element("label", {}, title, compose), otherFiles, box("controls", preview, start, stop,
+      element("label", {}, prune, "Remove what the file lacks"))), box("", overwritten, notes, state, output, questions, line));
+  const changed = () => [...others].filter(([, text]) => text.value !== text.defaultValue || text.dataset.isSent);
+  const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked, versions,
+    files: versions && Object.fromEntries(changed().map(([file, text]) => [file, text.value]))});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
-  const offer = draft => { seen = draft; start.disabled = !draft; };
+  function offer(draft) {
+    const boxes = (draft?.accepted ?? []).map(() => element("input", {type: "checkbox"}));
+    const update = () => { start.disabled = !draft || boxes.some(one => !one.checked); };
+    questions.replaceChildren(...boxes.map((one, index) => element("label", {className: "bad"}, one, draft.accepted[index])));
+    questions.oninput = event => { event.stopPropagation(); update(); };
+    seen = draft;
+    update();
+  }
   const tell = (mood, ...parts) => { state.className = `cost ${mood}`; state.replaceChildren(...parts.map(legible)); };
   async function working(text, work) {
     if (preview.ariaBusy === "true") return;
     preview.ariaBusy = "true";
     offer(null);
     output.replaceChildren();
+    put(line, "");
     tell("", text);
     await work().catch(error => tell("bad", error.message));
     preview.ariaBusy = "false";
@@ -64,12 +77,17 @@ function deployView(closed, edited = "") {
       output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));
       put(line, answer.command);
       tell("", answer.isSame ? "Deploying changes nothing." : "Deploying changes this:");
-      if (JSON.stringify(draft) === JSON.stringify(typed())) offer({...draft, seen: answer.seen});
+      if (JSON.stringify(draft) === JSON.stringify(typed())) {
+        offer({...draft, seen: answer.seen, accepted: answer.questions, version: answer.version});
+      }
     });
   };
   start.onclick = () => {
     const draft = seen;
     working("Deploying…", async () => {
+      // The files of a failed deployment may stay.
+      versions &&= [...versions, draft.version];
+      for (const [, text] of changed()) text.dataset.isSent = "true";
       [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];
       const note = text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; };
       const stack = link(draft.name, stackAddress(draft.name));
@@ -80,6 +98,7 @@ function deployView(closed, edited = "") {
         return tell("", "The deployment goes on. Look at it, or deploy a corrected text: ", stack);
       } finally { [isDeploying, stop.hidden] = [false, true]; }
       compose.defaultValue = draft.compose;
+      for (const [file, text] of Object.entries(draft.files ?? {})) others.get(file).defaultValue = text;
       tell("good", "Deployed: ", stack);
     });
   };
@@ -87,12 +106,19 @@ function deployView(closed, edited = "") {
   if (edited) working("Reading the stack…", async () => {
     const [source, sources] = await Promise.all([read(address("stack", {name: edited}), changeSeconds), read("sources")]);
     put(overwritten, overwriting(sources.find(row => row.Stack === edited)));
-    compose.value = compose.defaultValue = source.compose;
+    const shown = text => text.replace(/\r\n?/g, "\n");
+    compose.value = compose.defaultValue = shown(source.compose);
+    versions = [source.version];
+    for (const file of Object.keys(source.files).sort()) {
+      others.set(file, element("textarea", {ariaLabel: file, spellcheck: false, wrap: "off", defaultValue: shown(source.files[file])}));
+      otherFiles.append(element("details", {}, element("summary", {}, file), others.get(file)));
+      put(title, source.name);
+    }
     put(notes, source.notes.join("\n"));
     tell("");
   });
   return {
     parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form],
-    hasDraft: () => !isDeploying && compose.value !== compose.defaultValue,
+    hasDraft: () => !isDeploying && [compose, ...others.values()].some(text => text.value !== text.defaultValue),
   };
 }

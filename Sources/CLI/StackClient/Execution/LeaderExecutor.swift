@@ -31,6 +31,10 @@ struct LeaderExecutor: PlanExecutor {
         guard let id = reporter.recorder.view?.ID else { return nil }
         var request = try PlanRequest(steps, of: deployment, objects)
         request.Report = reporter.recorder.draftReport
+        request.Files = try deployment.plan.writtenFiles().map(KeptFiles.init)
+        if request.Files != nil, try DockerJSON.encode(request).count > DeploymentLimits.planRequestBytes {
+            request.Files = nil
+        }
         guard steps.services.count <= DeploymentLimits.plannedServices,
             steps.surplusObjects.count + steps.createdObjects.count <= DeploymentLimits.plannedObjects,
             try DockerJSON.encode(request).count <= DeploymentLimits.planRequestBytes

@@ -17,8 +17,10 @@ extension DataFolders {
         let binds = plan.services.flatMap(\.relativeBinds)
         guard !binds.isEmpty || plan.services.contains(where: { !$0.createdBinds.isEmpty }) else { return }
         isRemote = if case .socket = engine.endpoint { false } else { true }
-        let checkout = try plan.checkout.map { try Checkout($0) }
-        for bind in binds { sources[bind.path] = Self.source(at: bind.path, in: checkout) }
+        let checkout = try plan.isFromKeptFiles ? nil : plan.checkout.map { try Checkout($0) }
+        for bind in binds {
+            sources[bind.path] = plan.isFromKeptFiles ? bind.keptSource : Self.source(at: bind.path, in: checkout)
+        }
         let services = try await engine.services(ofStack: plan.name)
         for service in services where !service.isPreDeploy {
             running[service.Spec.Name ?? ""] = (service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).compactMap {

@@ -4,6 +4,14 @@ package import Compose
 import DockerSchema
 import SwarmClient
 
+extension ServiceSpec {
+    mutating func label(encrypted names: [String]) {
+        if !names.isEmpty { labels[StackLabels.encrypted] = names.joined(separator: ",") }
+        let own = names.filter(DecryptedSettings.isOfContainer).joined(separator: ",")
+        if !own.isEmpty { task.container.labels[StackLabels.encrypted] = own }
+    }
+}
+
 extension StackPlan {
     /// Names the settings with decrypted or stored values in a label of their service. Later diffs and histories
     /// know from it what to mask, as the daemon knows what to hide from viewers.
@@ -28,9 +36,7 @@ extension StackPlan {
                 }
                 return (isVariable ? stored : hidden).contains { Self.holds(text, $0) }
             }
-            if !names.isEmpty { services[index].spec.labels[StackLabels.encrypted] = names.joined(separator: ",") }
-            let own = names.filter(DecryptedSettings.isOfContainer).joined(separator: ",")
-            if !own.isEmpty { services[index].spec.task.container.labels[StackLabels.encrypted] = own }
+            services[index].spec.label(encrypted: names)
         }
     }
 

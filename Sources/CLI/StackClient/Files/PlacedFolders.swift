@@ -20,7 +20,7 @@ struct PlacedFolders {
         folders.startsEmpty = policy.overrides.newVolumes
         var hints: [ComposeWarning] = []
         // A commit that would replace data is held instead.
-        if plan.shipsFiles, plan.checkout == nil, !folders.sources.isEmpty {
+        if plan.shipsFiles, plan.checkout == nil, !plan.isFromKeptFiles, !folders.sources.isEmpty {
             let tasks = try await Self.tasksWithBinds(folders, engine)
             // The managers' records lack some paths, such as those in `/etc`.
             let used = Set(folders.holders.keys).union(tasks.flatMap(\.writableBinds).map(\.dataSource))

@@ -18,15 +18,17 @@ extension StagedFiles {
         var plan = folders.plan
         var shipment: Shipment?
         let hasBinds = plan.services.contains { !$0.relativeBinds.isEmpty }
-        if hasBinds, plan.shipsFiles {
+        if plan.isFromKeptFiles {
+            try plan.checkNothingToShip()
+        } else if hasBinds, plan.shipsFiles {
             var packed = try Shipment(packing: &plan)
             engine.output.warn(of: packed.hints)
             plan = try await packed.setTimes(in: plan, engine)
             shipment = packed
         } else if hasBinds {
             engine.output.warn(of: await Self.missingSources(of: plan, engine))
-            for index in plan.services.indices { plan.services[index].relativeBinds = [] }
         }
+        if !plan.shipsFiles { for index in plan.services.indices { plan.services[index].relativeBinds = [] } }
         self.init(plan: plan, knownFolders: folders.known, folderRefusals: folders.refusals, shipment: shipment)
     }
 

@@ -119,8 +119,9 @@ package struct SpecFields {
             guard let value = mount.VolumeOptions?.Labels?.removeValue(forKey: label) else { continue }
             // A volume may be mounted twice, with the same labels.
             texts["volumes.\(mount.Source ?? "").\(key)"] = value
-            if mount.VolumeOptions?.Labels?.isEmpty == true { mount.VolumeOptions?.Labels = nil }
         }
+        mount.VolumeOptions?.Labels?[StackLabels.namespace] = nil
+        if mount.VolumeOptions?.Labels?.isEmpty == true { mount.VolumeOptions?.Labels = nil }
         if mount.VolumeOptions == Docker.VolumeOptions() { mount.VolumeOptions = nil }
         add("volumes.\(mount.Target ?? "")", SpecFields.text(of: mount))
     }

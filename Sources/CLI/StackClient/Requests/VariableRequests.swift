@@ -37,6 +37,14 @@ extension EngineClient {
     package func changeVariables(
         ofStack name: String, setting values: [String: String] = [:], removing removed: [String] = []
     ) async throws -> [String] {
+        let (lines, next) = try await storeVariables(ofStack: name, setting: values, removing: removed)
+        return lines + [next?.advice(forStack: name)].compactMap { $0 }
+    }
+
+    /// - Returns: sentences that say what has changed. The step is nil if nothing has.
+    package func storeVariables(ofStack name: String, setting values: [String: String], removing removed: [String] = [])
+        async throws -> (lines: [String], next: StackVariableList.Step?)
+    {
         let change = StackVariableChange(Values: values, Remove: removed)
         let list: StackVariableList = try await newer { try await post(["stacks", name, "variables"], [], change) }
         var notes = list.Overridden.filter { values[$0] != nil }.map {
@@ -47,18 +55,22 @@ extension EngineClient {
                 "No service gets \(unused.joined(separator: ", ")): name each variable in the compose file, as in "
                     + "`environment: [\(first)]`")
         }
-        guard let next = list.Next else { return ["The variables of stack \(name) are unchanged"] + notes }
+        guard let next = list.Next else { return (["The variables of stack \(name) are unchanged"] + notes, nil) }
         var lines: [String] = []
         if !values.isEmpty { lines.append("Stored \(values.keys.sorted().joined(separator: ", ")) for stack \(name)") }
         if !removed.isEmpty { lines.append("Removed \(removed.sorted().joined(separator: ", ")) from stack \(name)") }
-        let step: String =
-            switch next {
-            case .wait: "The stack is deployed again: `swarmctl stack wait \(name)` waits for that"
-            case .resume: "The stack is paused: `swarmctl git resume \(name)` deploys the change"
-            case .sync: "The stack has been removed: `swarmctl git sync --deploy \(name)` deploys it again"
-            case .push: "To deploy the change, run `git push` again; it needs no new commit"
-            case .deploy: "To deploy the change, run `swarmctl stack deploy \(name)` with the stack's compose files"
-            }
-        return lines + notes + [step]
+        return (lines + notes, next)
+    }
+}
+
+extension StackVariableList.Step {
+    package func advice(forStack name: String) -> String {
+        switch self {
+        case .wait: "The stack is deployed again: `swarmctl stack wait \(name)` waits for that"
+        case .resume: "The stack is paused: `swarmctl git resume \(name)` deploys the change"
+        case .sync: "The stack has been removed: `swarmctl git sync --deploy \(name)` deploys it again"
+        case .push: "To deploy the change, run `git push` again; it needs no new commit"
+        case .deploy: "To deploy the change, run `swarmctl stack deploy \(name)` with the stack's compose files"
+        }
     }
 }

@@ -43,16 +43,18 @@ struct PolicyVerdict: Hashable {
 }
 
 extension PolicyVerdict {
-    /// Asks the managers what the stack's policy refuses of the plan. Nil for an administrator.
-    init?(on plan: StackPlan, removing removals: [Docker.Service], _ engine: EngineClient) async throws {
+    /// Asks the managers what the stack's policy refuses of the plan. Nil for an administrator, except with `ofAnyUser`.
+    init?(on plan: StackPlan, removing removals: [Docker.Service], ofAnyUser: Bool = false, _ engine: EngineClient)
+        async throws
+    {
         let view: PolicyView
         do {
             view = try await engine.get(["stacks", plan.name, "policy"])
-        } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
+        } catch let failure as CommandFailure where !ofAnyUser && (failure.isUnknownRoute || failure.isBlockedByProxy) {
             // The managers check each write in any case.
             return nil
         }
-        guard view.Applies else { return nil }
+        guard view.Applies || ofAnyUser else { return nil }
         var trial = PolicyTrial()
         trial.Networks = plan.networks.compactMap { network in
             if case .created(let spec) = network { Docker.NetworkCreate(stack: spec) } else { nil }

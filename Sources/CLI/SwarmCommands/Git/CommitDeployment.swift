@@ -196,7 +196,7 @@ struct CommitDeployment {
         // A failed task's last lines and the daemon's refusals may quote the values. They go to logs and notices.
         let texts = names.map { String(decoding: bytes($0, in: checkout), as: UTF8.self) } + [job.Stack]
         let values = (job.Variables ?? [:]).values.filter { value in !texts.contains { $0.contains(value) } }
-        HiddenValues.hide(ComposeInput.hiddenTexts(of: values, spelledOutIn: texts))
+        HiddenValues.hide(HiddenValues.texts(of: values, spelledOutIn: texts))
         var plan = try await files.plan(stack: job.Stack, engine)
         // The checkout's folder says nothing about the project.
         plan.folder = nil

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Compose
+import Dockerfile
 import FoundationEssentials
 import StackClient
 import SwarmClient
@@ -41,10 +42,11 @@ struct ComposeOptions: ParsableArguments {
     ) async throws
         -> StackPlan
     {
-        var input = try input { loader, first in
-            loader.namingFolder = Self.namingFolder(of: first)
+        var input = try input { loader, names in
+            loader.namingFolder = Self.namingFolder(of: names.first)
             loader.shipsFiles = shipsFiles
             loader.targetService = service
+            loader.keptPaths = Self.paths(of: names)
         }
         input.files += overrides
         let keyring = Self.keyring
@@ -83,7 +85,7 @@ struct ComposeOptions: ParsableArguments {
 
     /// - Parameter stack: whose key decrypts the files; nil for the stack that they name.
     func decrypted(stack: String?, _ engine: EngineClient) async throws -> MergedFiles {
-        var input = try input { loader, first in loader.namingFolder = Self.namingFolder(of: first) }
+        var input = try input { loader, names in loader.namingFolder = Self.namingFolder(of: names.first) }
         let keyring = Self.keyring
         let name = try await input.name(given: stack, keyring, engine)
         // The user's own key decrypts without a daemon.
@@ -103,8 +105,8 @@ struct ComposeOptions: ParsableArguments {
     /// directory. The rest of the file need not be valid.
     static func stackOfWorkingDirectory() throws -> (name: String, source: StackNameSource)? {
         let options = try parse([])
-        let input = try options.input(mayBeEmpty: true) { loader, first in
-            loader.namingFolder = namingFolder(of: first ?? "compose.yml")
+        let input = try options.input(mayBeEmpty: true) { loader, names in
+            loader.namingFolder = namingFolder(of: names.first ?? "compose.yml")
         }
         return try input.read(Keyring(.none)) { loader, files throws(ComposeError) in
             try? loader.defaultName(for: files)
@@ -158,9 +160,9 @@ struct ComposeOptions: ParsableArguments {
         return found
     }
 
-    /// - Parameter prepare: gets each loader, and the name of the first file.
+    /// - Parameter prepare: gets each loader, and the names of the files.
     private func input(
-        mayBeEmpty: Bool = false, _ prepare: @escaping (inout ComposeLoader, String?) -> Void = { _, _ in }
+        mayBeEmpty: Bool = false, _ prepare: @escaping (inout ComposeLoader, [String]) -> Void = { _, _ in }
     ) throws -> ComposeInput {
         var envFiles = try envFile.map(Self.file)
         var found = ProjectFiles()
@@ -184,7 +186,7 @@ struct ComposeOptions: ParsableArguments {
                 folder: Self.folder(of: composeFile.first),
                 readFile: { try InputFile.bytes($0, limit: ComposeLoader.fileBytes) })
             (loader.profiles, loader.edition, loader.search) = (profile, edition, found)
-            prepare(&loader, composeFile.first)
+            prepare(&loader, composeFile)
             return loader
         }
     }
@@ -193,6 +195,14 @@ struct ComposeOptions: ParsableArguments {
     private static func folder(of file: String?) -> String {
         guard let file, file != "-" else { return FileManager.default.currentDirectoryPath }
         return URL(fileURLWithPath: file).deletingLastPathComponent().standardizedFileURL.path
+    }
+
+    /// The absolute paths under which the files are kept.
+    private static func paths(of files: [String]) -> [String] {
+        files.map { file in
+            let name = file == "-" ? "standard-input.yml" : URL(fileURLWithPath: file).lastPathComponent
+            return UnixPath.joined(folder(of: file), name)
+        }
     }
 
     /// The folder that a stack may be named after; nil for standard input and for pipes such as `<(envsubst …)`.

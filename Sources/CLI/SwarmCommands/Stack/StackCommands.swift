@@ -15,7 +15,8 @@ struct StackCommand: AsyncParsableCommand {
             StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackStop.self, StackStart.self, StackRemove.self,
             StackConfig.self, StackExport.self,
-            StackEnvCommand.self, StackKey.self, StackAllow.self, StackApprove.self,
+            StackFilesCommand.self, StackEdit.self, StackEnvCommand.self, StackKey.self, StackAllow.self,
+            StackApprove.self,
         ])
 }
 
@@ -61,6 +62,8 @@ struct StackDeploy: EngineCommand {
     @OptionGroup var target: StackTarget
     @Flag(help: "Run all jobs of the stack again, even if they have not changed") var runJobs = false
     @Flag(help: "Build all images with a `build` section, even if they exist") var build = false
+    @Flag(inversion: .prefixedNo, help: "Leave the files with the managers, for `stack files` and `stack edit`")
+    var keepFiles = true
     @Flag(help: "Only show what would change, like `stack diff`") var dryRun = false
     @Flag(help: "With --dry-run: print JSON") var json = false
     @Option(
@@ -92,7 +95,8 @@ struct StackDeploy: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        let plan = try await target.plan(files, engine, strictly: "nothing was deployed", isQuiet: wait.quiet)
+        var plan = try await target.plan(files, engine, strictly: "nothing was deployed", isQuiet: wait.quiet)
+        if !keepFiles { plan.kept = nil }
         var policy = await target.policy(for: plan, files, registry, engine)
         (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
         if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }
@@ -103,11 +107,18 @@ struct StackDeploy: EngineCommand {
             if preview.isRefused { throw ExitCode(1) }
             return
         }
-        let (notes, recorder) = (deployment.notes, deployment.recorder)
+        try await deployment.runInterruptibly { await deployment.run() }
+    }
+}
+
+extension StackDeployment {
+    /// - Parameter hint: ends the message after Ctrl-C.
+    func runInterruptibly(adding hint: String? = nil, _ run: () async -> DeploymentOutcome) async throws {
+        let (notes, recorder) = (notes, recorder)
         let interruption = await CommandInterruption(
-            farewell: { notes.cancel(await recorder.interrupt()) }, { notes.text })
+            farewell: { notes.cancel(await recorder.interrupt()) }, { notes.text + (hint.map { "\n" + $0 } ?? "") })
         defer { interruption.end() }
-        if let failure = await deployment.run().failure { throw failure }
+        if let failure = await run().failure { throw failure }
     }
 }
 

@@ -1,3 +1,4 @@
+import AccessSchema
 import ArgumentParser
 import Compose
 import DockerSchema
@@ -19,10 +20,12 @@ struct StackEnvSet: EngineCommand {
             They fill in ${NAME} and `environment: [NAME]` for `stack deploy`, commits and the dashboard. The shell, the \
             --env-file of a deployment and the variables of `git follow` come first, then these, then .env.
 
-            A stack that follows a branch is deployed again. Any other gets the change with its next deployment.
+            A stack that follows a branch is deployed again. Any other gets the change with its next deployment, or \
+            with --deploy.
 
             EXAMPLES
               swarmctl stack env set shop MAIL_HOST=mail.example LEVEL=debug
+              swarmctl stack env set shop LEVEL=debug --deploy
               swarmctl stack env set shop --env-file production.env
               swarmctl stack env set shop --from-file TLS_KEY=key.pem
               openssl rand -hex 32 | swarmctl stack env set shop --from-file SECRET_KEY=-
@@ -38,12 +41,18 @@ struct StackEnvSet: EngineCommand {
             "Read one value from a file, or - for standard input. A single line loses its newline; repeatable",
             valueName: "name=file"))
     var fromFile: [String] = []
+    @Flag(help: "Deploy the stack's kept files, unless that would change more than the variables' settings")
+    var deploy = false
+    @OptionGroup(title: "With --deploy") var wait: WaitOptions
     @Argument(help: "Name of the stack, which need not exist yet", transform: Pasted.name) var name: String
     @Argument(help: ArgumentHelp("Variables, which override those of the files", valueName: "name=value"))
     var variables: [String] = []
 
     func validate() throws {
         if name.contains("=") { throw ValidationError("the stack's name comes first: STACK NAME=VALUE") }
+        if !deploy, wait.detach || wait.quiet || wait.timeout != nil {
+            throw ValidationError("--detach, --quiet and --timeout need --deploy")
+        }
         if variables.isEmpty, envFile.isEmpty, fromFile.isEmpty {
             throw ValidationError("give NAME=VALUE, --env-file FILE, or --env-file - for standard input")
         }
@@ -73,11 +82,41 @@ struct StackEnvSet: EngineCommand {
         for (key, path) in fromFile.compactMap(Self.pair) { values[key] = try Self.value(of: key, in: path) }
         for (key, value) in variables.compactMap(Self.pair) { values[key] = value }
         guard !values.isEmpty else { throw CommandFailure("no variable was changed: the input has no NAME=VALUE") }
-        for line in try await engine.changeVariables(ofStack: name, setting: values) { Console.line(line) }
+        let (lines, next) = try await engine.storeVariables(ofStack: name, setting: values)
+        for line in lines { Console.line(line) }
+        if deploy, next == nil || next == .deploy { return try await deployKeptFiles(Set(values.keys), engine) }
+        if let advice = next?.advice(forStack: name) {
+            if deploy, next != .wait {
+                throw CommandFailure("nothing was deployed, because the stack comes from git. \(advice)")
+            }
+            Console.line(advice)
+        }
         let filters = try EngineClient.filters([EngineClient.stackFilter(name)])
         if try await engine.get(["services"], filters, as: [Docker.Service].self).isEmpty {
             Console.error("Stack \(name) has no services yet. If you meant another, `swarmctl stack ls` lists them")
         }
+    }
+
+    private func deployKeptFiles(_ changed: Set<String>, _ engine: EngineClient) async throws {
+        let stack = try await KeptStack(name, engine)
+        guard stack.exportNotes == nil else {
+            throw CommandFailure(
+                "nothing was deployed, because \(stack.view.lack(inStack: name)): run `swarmctl stack deploy \(name)` "
+                    + "with its compose files")
+        }
+        let waiting = try wait.value()
+        let kept = try await KeptDeployment(stack, engine) { ($0.wait, $0.keepsStopped) = (waiting, true) }
+        HiddenValues.hide(kept.hidden)
+        let review = try await kept.review()
+        for line in review.lines where !wait.quiet { Console.line(line) }
+        let others = try await kept.changes(in: review.preview, besidesThoseOf: changed)
+        guard others.isEmpty else {
+            throw CommandFailure(
+                "nothing was deployed, because more would change than the variables' settings: "
+                    + "\(others.joined(separator: ", ")). `swarmctl stack edit \(name)` shows all, and deploys it")
+        }
+        try review.askQuestions()
+        try await kept.deployment.runInterruptibly { await kept.run() }
     }
 
     private static func pair(_ text: String) -> (name: String, value: String)? {
@@ -131,7 +170,7 @@ struct StackEnvRemove: EngineCommand {
             """, aliases: ["unset"])
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Remove all variables of the stack") var all = false
+    @Flag(help: "Remove all variables of the stack, and the files that `stack rm` has left") var all = false
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
     @Argument(help: "Names of the variables") var variables: [String] = []
 
@@ -144,6 +183,9 @@ struct StackEnvRemove: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let names = all ? try await engine.variableList(ofStack: name).Names : variables
         for line in try await engine.changeVariables(ofStack: name, removing: names) { Console.line(line) }
+        if all, try await engine.removeLastFiles(ofStack: name) {
+            Console.line("Removed the kept files of stack \(name)")
+        }
     }
 }
 

@@ -115,7 +115,7 @@ import Testing
     }
 
     @Test func eachLineOfADecryptedValueIsMasked() {
-        let hidden = ComposeInput.hiddenTexts(
+        let hidden = HiddenValues.texts(
             of: ["database:\n  first-line\r\nsecond-line\n}"], spelledOutIn: ["database:"])
         let shown = ClearText.masking(hidden, in: "database:\n    first-line\n    second-line\n    }")
         #expect(shown == "database:\n    ***\n    ***\n    }")

@@ -11,6 +11,8 @@ import Testing
 
 /// Stacks that are edited, previewed and deployed in the dashboard.
 @Suite struct DashboardStackTests {
+    /// The editor then writes its text from the running services.
+    private static let bare = "--keep-files=false"
     private static let small = """
         services:
           web: {image: "web:1", environment: {A: 1}, ports: ["8080:80"], deploy: {replicas: 2}}
@@ -120,7 +122,7 @@ import Testing
             """
         try await FakeEngine.serve { engine in
             let client = try client(engine)
-            _ = try await lines(try await client.deploy(try await previewed(text, client)))
+            #expect(try await ComposeFolder().stack("deploy", text, "--detach", Self.bare, on: engine).status == 0)
             let shown = try await client.stackSource("app").compose
             #expect(!shown.contains("hunter") && shown.contains("DB=${ENCRYPTED_web_DB:?}"), "\(shown)")
             #expect(try await client.preview(StackDraft(name: "app", compose: shown)).isSame)
@@ -129,6 +131,9 @@ import Testing
             let container = try await engine.cluster.tables().service(named: "app_web")?.spec.task.container
             #expect(container?.environment == ["A=2", "DB=hunter2 $x"])
             #expect(container?.arguments == ["serve", "--key=hunter3"])
+            let kept = try await client.stackSource("app").compose
+            #expect(try await client.preview(StackDraft(name: "app", compose: kept)).isSame)
+            #expect(try await !String(describing: client.keptFiles(ofStack: "app")).contains("hunter"))
             let other = await refusal { _ = try await client.preview(StackDraft(name: "other", compose: shown)) }
             #expect(other.contains("ENCRYPTED_web"), "\(other)")
         }
@@ -139,7 +144,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let client = try client(engine)
             _ = try await client.changeVariables(ofStack: "app", setting: ["PW": "hunter2"])
-            _ = try await lines(try await client.deploy(try await previewed(text, client)))
+            #expect(try await ComposeFolder().stack("deploy", text, "--detach", Self.bare, on: engine).status == 0)
             _ = try await client.changeVariables(ofStack: "app", setting: ["PW": "hunter3 $x"])
             let shown = try await client.stackSource("app").compose
             let preview = try await client.preview(StackDraft(name: "app", compose: shown)).text
@@ -164,29 +169,49 @@ import Testing
             #expect(said.contains(.object(["text": .string("Creating service app_web")])), "\(said)")
             #expect(said.last == .object(["done": .bool(true)]), "\(said)")
             let source = try await client.stackSource("app")
-            let text = """
-                services:
-                  web:
-                    image: "web:1"
-                    environment:
-                    - "A=1"
-                    ports:
-                    - "8080:80"
-                    deploy:
-                      replicas: 2
-
-                """
-            #expect(source.compose == text)
+            #expect(source.compose == Self.small && source.notes == [], "\(source)")
             let edited = try await client.preview(
-                StackDraft(name: "app", compose: source.compose.replacing("A=1", with: "A=2")))
+                StackDraft(name: "app", compose: source.compose.replacing("A: 1", with: "A: 2")))
             #expect(edited.text.contains("environment.A   1 → 2"), "\(edited)")
+        }
+    }
+
+    @Test func `A colleague's text is overwritten only after a question`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            _ = try await lines(try await client.deploy(try await previewed(Self.small, client)))
+            let source = try await client.stackSource("app")
+            var draft = StackDraft(name: "app", compose: "# mine\n" + source.compose, files: [:])
+            draft.versions = source.version.map { [$0] }
+            #expect(try await client.preview(draft).questions == [])
+            _ = try await lines(try await client.deploy(try await previewed("# theirs\n" + Self.small, client)))
+            let preview = try await client.preview(draft)
+            #expect(preview.text.contains("-# theirs\n+# mine\n"), "\(preview)")
+            draft.seen = preview.seen
+            #expect(await refusal { _ = try await client.deploy(draft) }.contains("since this edit began"))
+            draft.accepted = preview.questions
+            _ = try await lines(try await client.deploy(draft))
+            #expect(try await client.stackSource("app").compose == draft.compose)
+        }
+    }
+
+    @Test func `A relative folder of a browser's text is a volume, and no file is shipped`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let text = #"services: {web: {image: "web:1", volumes: ["./data:/data"]}}"#
+            #expect(try await client.preview(StackDraft(name: "app", compose: text)).text.contains("app_folder.data"))
+            let file = text.replacing(":/data", with: ":/data:ro")
+            #expect(await refusal { _ = try await previewed(file, client) }.contains("cannot be shipped"))
+            let outside = file.replacing("./data", with: "../etc/passwd")
+            #expect(await refusal { _ = try await previewed(outside, client) }.contains("leads out"))
         }
     }
 
     @Test func `The text keeps the edition`() async throws {
         try await FakeEngine.serve { engine in
             let file = "x-swarm-edition: 2027\nservices: {web: {image: 'web:1', pids_limit: -1}}"
-            let deployed = try await ComposeFolder().stack("deploy", file, "--detach", "--on-failure=keep", on: engine)
+            let deployed = try await ComposeFolder().stack(
+                "deploy", file, "--detach", "--on-failure=keep", Self.bare, on: engine)
             #expect(deployed.status == 0, "\(deployed)")
             let source = try await client(engine).stackSource("app")
             #expect(source.compose.hasPrefix("x-swarm-edition: ") && source.notes.count == 1, "\(source)")
@@ -195,7 +220,7 @@ import Testing
 
     @Test func `The text of a deployed stack changes nothing and has no secret`() async throws {
         try await FakeEngine.serve { engine in
-            let deployed = try await ComposeFolder().stack("deploy", Self.large, "--detach", on: engine)
+            let deployed = try await ComposeFolder().stack("deploy", Self.large, "--detach", Self.bare, on: engine)
             #expect(deployed.status == 0, "\(deployed)")
             await engine.images.move("web:1", toDigestOf: "e")
             let source = try await client(engine).stackSource("app")
@@ -213,7 +238,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let client = try client(engine)
             let file = #"services: {job: {image: "web:1", deploy: {mode: replicated-job, replicas: 4}}}"#
-            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", Self.bare, on: engine).status == 0)
             let service = try await client.get(["services", "app_job"], as: Docker.Service.self)
             var spec = service.Spec
             spec.Mode?.ReplicatedJob?.MaxConcurrent = 2
@@ -234,7 +259,7 @@ import Testing
                   migrate: {image: "web:1", deploy: {mode: replicated-job}}
                   web: {image: "web:1", depends_on: {migrate: {condition: service_completed_successfully}}}
                 """
-            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", Self.bare, on: engine).status == 0)
             func preview(_ text: String) async throws -> String {
                 try await client.preview(StackDraft(name: "app", compose: text)).text
             }
@@ -253,7 +278,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let image = "web:1@sha256:" + String(repeating: "e", count: 64)
             let file = "services: {web: {image: \"\(image)\"}}"
-            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", Self.bare, on: engine).status == 0)
             for (old, warns) in [("web:1", true), (image, false)] {
                 let draft = StackDraft(name: "app", compose: file.replacing(old, with: "web:2"))
                 let text = try await client(engine).preview(draft).text

@@ -3,7 +3,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// The decrypted and stored values in a running stack. The editor's text has a variable in place of each, so that the
+/// The decrypted and stored values in a stack without kept files. The editor's text has a variable in place of each, so that the
 /// browser never gets them, and an edit keeps them. Pure.
 struct KeptValues {
     /// The stack's objects, with the variables in the specs of its services.
@@ -12,7 +12,7 @@ struct KeptValues {
     /// The values by the names of their variables.
     private(set) var variables: [String: String] = [:]
     /// The settings with decrypted values for which there is no variable.
-    private var shown: [String] = []
+    private(set) var shown: [String] = []
     /// The stack's stored variables.
     var stored = StoredVariables()
     /// The stored variables that the text names.

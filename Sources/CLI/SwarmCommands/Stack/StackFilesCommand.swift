@@ -1,0 +1,117 @@
+import AccessSchema
+import ArgumentParser
+import Compose
+import Glibc
+import LinuxSystem
+import StackClient
+import SwarmClient
+
+struct StackFilesCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "files", abstract: "Show or save the files that a stack was deployed with",
+        discussion: """
+            Prints the compose files and env files as they were written. Several files each get a line with their name.
+
+            EXAMPLES
+              swarmctl stack files shop
+              swarmctl stack files shop --revision 3 --to shop-3
+              swarmctl stack files shop --values > .env
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var stack: StackArgument
+    @Option(help: ArgumentHelp("A revision of `stack history` (default: the current one)", valueName: "number"))
+    var revision: UInt64?
+    @Option(help: ArgumentHelp("Write the files below this folder", valueName: "folder")) var to: String?
+    @Flag(help: "With --to: overwrite files that have another content") var force = false
+    @Flag(help: "Print the kept values of the shell and of .env instead") var values = false
+
+    func validate() throws {
+        if force, to == nil { throw ValidationError("--force needs --to") }
+        if values, to != nil { throw ValidationError("--values and --to cannot be used together") }
+        if to == "" { throw ValidationError("--to needs a folder") }
+    }
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
+        let view = try await engine.keptFiles(ofStack: name, revision: revision)
+        guard let files = view.Files else {
+            let reason = view.lack(inStack: name) + (revision.map { " (revision \($0))" } ?? "")
+            throw CommandFailure("\(reason): `swarmctl stack export \(name)` writes a file from the running services")
+        }
+        if view.Outdated {
+            Console.warning("\(view.lack(inStack: name)): these are the files of an earlier deployment")
+        }
+        let project = try KeptProject(files)
+        if values { return Self.print(Array(project.environmentFile.utf8)) }
+        guard let to else {
+            for path in project.editablePaths + project.notes.encryptedFiles {
+                let bytes = project.files[path] ?? []
+                if project.files.count > 1 { Console.row("==> \(project.name(of: path)) <==") }
+                Self.print(bytes + (project.files.count > 1 && bytes.last != 10 ? [10] : []))
+            }
+            return
+        }
+        for path in try KeptFolder(root: to).write(project.files, around: project.folder, overwrites: force) {
+            Console.row(path)
+        }
+        if !project.environmentFile.isEmpty {
+            Console.error("The files also use values of the shell or of .env, which --values prints")
+        }
+    }
+
+    /// Another user's text must not control the terminal.
+    private static func print(_ bytes: [UInt8]) {
+        guard Console.isTerminal else { return Console.write(bytes: bytes) }
+        let text = (FileText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self)).replacing("\r\n", with: "\n")
+        Console.write(bytes: TerminalText.lines(text).utf8)
+    }
+}
+
+/// A folder that takes kept files. Their paths are another user's input.
+struct KeptFolder {
+    let root: String
+
+    /// Writes nothing if any file is in the way. Files may hold passwords, so only their owner can read them.
+    ///
+    /// - Parameter folder: it becomes the root, or a folder below it if some files are outside of it.
+    /// - Returns: the paths of the files.
+    func write(_ files: [String: [UInt8]], around folder: String, overwrites: Bool) throws -> [String] {
+        let named = try files.sorted { $0.key < $1.key }.map { (names: try Self.names(in: $0.key), bytes: $0.value) }
+        var base = try Self.names(in: folder)
+        while !base.isEmpty, !named.allSatisfy({ $0.names.dropLast().starts(with: base) }) { base.removeLast() }
+        var due: [(folder: String, path: String, bytes: [UInt8])] = []
+        for (names, bytes) in named {
+            var (parent, path, status) = (root, root, stat())
+            for name in names.dropFirst(base.count) {
+                (parent, path) = (path, path + "/" + name)
+                if lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFLNK {
+                    throw CommandFailure(
+                        "nothing was written, because \(path) is a symbolic link: choose another folder")
+                }
+            }
+            if !overwrites, File.exists(path), (try? File.read(path, maximumBytes: ComposeLoader.fileBytes)) != bytes {
+                throw CommandFailure(
+                    "nothing was written, because \(path) exists: choose another folder, or add --force")
+            }
+            due.append((parent, path, bytes))
+        }
+        for (folder, path, bytes) in due where overwrites || !File.exists(path) {
+            do throws(Errno) {
+                try File.createFolders(folder)
+                if overwrites { unlink(path) }
+                try File.open(path, O_WRONLY | O_CREAT | O_EXCL, mode: 0o600).write(all: bytes)
+            } catch { throw CommandFailure("cannot write \(path): \(error)") }
+        }
+        return due.map(\.path)
+    }
+
+    /// Splits at the bytes that the kernel splits at.
+    static func names(in path: String) throws -> [String] {
+        let names = path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
+        guard !names.contains(where: { $0 == "." || $0 == ".." || $0.utf8.contains(0) }) else {
+            throw CommandFailure("nothing was written, because the kept path \(path) could lead out of the folder")
+        }
+        return names
+    }
+}
