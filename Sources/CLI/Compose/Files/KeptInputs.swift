@@ -30,7 +30,7 @@ struct KeptInputs {
         case .scalar(let scalar):
             var names = element.variableNames
             if takesNames, !scalar.text.contains("=") { names.append(scalar.text) }
-            if scalar.text.hasPrefix("~") || scalar.text.hasPrefix("seccomp") { names.append("HOME") }
+            if scalar.text.trimmingPrefix("seccomp:").trimmingPrefix("seccomp=").hasPrefix("~") { names.append("HOME") }
             if names.isEmpty { return }
             uses[element.place, default: []] += names
             if KeptVariables.isNeededForMerging(path.joined(separator: ".")) { structural.formUnion(names) }
