@@ -27,6 +27,8 @@ struct DashboardData: Codable, Hashable {
     /// The recovery kit's comes first.
     var repositories: [String]
     var gaps: [String]
+    /// Whether the stack has a restore to undo.
+    var isRestored = false
 
     /// - Parameter services: the names of the stack's.
     init(
@@ -99,9 +101,16 @@ extension EngineClient {
             coverage = try await unlessMissing { try await get(["swarm", "coverage"], as: Docker.Coverage.self) }
             repositories = try await newer { try await get(["swarm", "repositories"], as: [Docker.Repository].self) }
         }
-        return DashboardData(
+        var data = DashboardData(
             of: services, try await clusterVolumes(detail), coverage: coverage?.Items ?? [], repositories: repositories,
             now: LocalTime.now)
+        if !repositories.isEmpty {
+            let restores: [Docker.StackRestoreReport]? = try await unlessMissing {
+                try await get(["stacks", name, "restore"])
+            }
+            data.isRestored = restores?.contains { $0.State == .done } == true
+        }
+        return data
     }
 
     func backups(ofStack name: String) async throws -> Docker.VolumeBackupList {

@@ -105,7 +105,7 @@ function dataTab({name}, closed) {
       items.show(data.items);
       put(gaps, [...data.gaps, ...isAdmin() ? [] : ["Only administrators see bound folders, and list and make backups."]].join("\n"));
       [items.hidden, saved.hidden, first.hidden] = [false, !isAdmin() || !data.items.length, data.repositories.length > 0];
-      undo.hidden = !first.hidden;
+      undo.hidden = !data.isRestored;
       if (!saved.hidden && first.hidden) await showBackups(signal);
     } catch (error) {
       if (signal.aborted) return;
