@@ -15,10 +15,11 @@ class StopCase(LabCase):
         script = f"""trap 'sleep 0.5; echo -{name} >>/log/order; exit' TERM
             sleep 0.5; echo +{name} >>/log/order; touch /up; httpd -h /www; sleep 999 & wait"""
         health = {"test": "test -e /up", "start_period": "60s", "start_interval": "100ms"}
-        service = {"image": IMAGE, "init": True, "command": ["sh", "-c", script], "healthcheck": health, "deploy": BRIEF}
+        service = {"image": IMAGE, "init": True, "command": ["sh", "-c", script], "healthcheck": health}
         if after:
             service["depends_on"] = {key: {"condition": "service_healthy"} for key in after}
-        return service | keys | {"volumes": [f"{self.folder}:/log", *keys.get("volumes", [])]}
+        volumes = [f"{self.folder}:/log", *keys.get("volumes", [])]
+        return service | {"deploy": BRIEF} | keys | {"volumes": volumes}
 
     def note(self, word: str, **keys: Any) -> dict[str, Any]:
         script = f"echo {word} >>/log/order"
