@@ -121,6 +121,14 @@ extension StackVariableRoute {
     }
 }
 
+extension KeptFileRoute {
+    var access: RouteAccess {
+        switch self {
+        case .read(let name), .remove(let name): .deploy(.stack(name))
+        }
+    }
+}
+
 extension StackKeyRoute {
     var access: RouteAccess {
         switch self {
@@ -228,6 +236,14 @@ extension MaintenanceRoute {
         switch self {
         case .inspect(let name): .view(.stack(name))
         case .begin(let name), .end(let name): .deploy(.stack(name))
+        }
+    }
+}
+
+extension StackStopRoute {
+    var access: RouteAccess {
+        switch self {
+        case .stop(let name), .start(let name): .deploy(.stack(name))
         }
     }
 }

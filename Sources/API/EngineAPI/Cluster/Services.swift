@@ -111,9 +111,11 @@ extension Service: UpdatableKind {
             let update = try write.update(of: service, in: tables, now: now, revision: api.freshRevisionID)
             effects = api.updateWarnings(from: service, to: update.service, in: tables, now: now)
             wanted = update.service
-            return update.changes
+            return update.changes.isEmpty
+                ? [] : update.changes + api.supersedeFiles(by: body.value, exchange, in: tables)
         }
         if written == nil { try await api.noteUnchanged(write, of: current.id, at: version) }
+        warnings += try await api.settleStop(afterWriting: wanted.spec, body, exchange, in: tables)
         // `swarmctl` and `docker stack deploy` resolve tags unless their user declines, and warn if they cannot.
         if !exchange.isFromSwarmctl, body.value.isWhole || wanted.spec.stack == nil {
             warnings += await api.warningsOfBareTag(from: current.spec, to: wanted.spec)
@@ -128,12 +130,18 @@ extension Service: UpdatableKind {
         // revisions.
         let keepsHistory = exchange.query["history"] == "keep"
         var removedStack: String?
+        var record: StackRecord?
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             let history = keepsHistory || service.isCommand ? [] : tables.revisions(goingWith: service)
+            let files = keepsHistory || service.isCommand ? [] : api.lastFiles(goingWith: service, in: tables)
             removedStack = history.isEmpty ? nil : service.spec.stack
+            record = service.spec.stack.flatMap { tables.stack(named: $0) }
             return ([service] + tables.commands(of: service.id)).map { Change.delete(.service($0.id), version: nil) }
-                + history
+                + files + history
+        }
+        if let record, record.stoppedAt ?? record.startedAt != nil, !keepsHistory, api.deploymentID == nil {
+            try await api.forgetStop(ofRemovedStack: record.name)
         }
         // Docker's client removes a stack service by service.
         if let removedStack, api.deploymentID == nil {
@@ -178,9 +186,12 @@ extension EngineAPI {
         let written = try await self.write(picksName: picksName) { tables in
             if picksName { write.spec.name = ServiceName.free(for: write.spec.task.container.image, in: tables) }
             return try write.creation(id, in: tables, now: now, revision: freshRevisionID)
+                + supersedeFiles(by: body.value, exchange, in: tables)
         }
+        let notes = try await settleStop(afterWriting: write.spec, body, exchange, in: tables)
         return try Reply.json(
-            Docker.Created(ID: id.description, Warnings: warnings, Version: written).adding(delays), status: .created)
+            Docker.Created(ID: id.description, Warnings: warnings + notes, Version: written).adding(delays),
+            status: .created)
     }
 }
 
