@@ -64,6 +64,8 @@ public struct ComposeLoader: Sendable {
     public var macvlanNetworks: Set<String> = []
     /// The absolute paths of the compose files. If there are any, the plan gets its ``StackPlan/kept``.
     public var keptPaths: [String] = []
+    /// The first `.env` that was added alone, and the variables that have their values from it.
+    private(set) var dotEnv: (bytes: [UInt8], names: [String])?
     /// Set if these are the files that are read.
     var kept: KeptProject?
     /// Warnings about the `.env` files.
@@ -296,10 +298,7 @@ extension ComposeLoader {
     ///
     /// - Throws: ``ComposeError`` with line and column.
     public mutating func addEnvironment(dotEnv files: [ComposeFile]) throws(ComposeError) {
-        var notes = diagnostics
-        let added = try variables(of: files, environment: environment, skipsFaults: false, &notes)
-        diagnostics = notes
-        environment.merge(added) { own, _ in own }
+        try add(files, skipsFaults: false)
     }
 
     /// Adds the variables of the `.env` file next to the first compose file, if it exists. The user did not ask for
@@ -307,9 +306,15 @@ extension ComposeLoader {
     public mutating func addEnvironment(beside file: String) throws(ComposeError) {
         var notes = diagnostics
         let found = dotEnvironment(in: folder, shown: ProjectFolder(path: folder, file: file), &notes)
-        let added = try variables(
-            of: found.map { [$0] } ?? [], environment: environment, skipsFaults: true, &notes)
         diagnostics = notes
+        try add(found.map { [$0] } ?? [], skipsFaults: true)
+    }
+
+    private mutating func add(_ files: [ComposeFile], skipsFaults: Bool) throws(ComposeError) {
+        var notes = diagnostics
+        let added = try variables(of: files, environment: environment, skipsFaults: skipsFaults, &notes)
+        diagnostics = notes
+        if dotEnv == nil, files.count == 1 { dotEnv = (files[0].bytes, added.keys.filter { environment[$0] == nil }) }
         environment.merge(added) { own, _ in own }
     }
 

@@ -32,7 +32,7 @@ package struct StackDraft: Codable, Hashable {
             // A browser's editor ends every line with \n.
             let former = FileText.decoded(stack.project.files[path] ?? []) ?? ""
             let own = former.contains("\r\n") ? text.replacing("\n", with: "\r\n") : text
-            if own != former { stack.project.edit(path, to: Array(own.utf8)) }
+            if own != former { stack.project.files[path] = Array(own.utf8) }
         }
         if let name = texts.keys.min() {
             throw CommandFailure("\(name) is no longer one of the stack's files: begin another edit")

@@ -12,6 +12,14 @@ extension ClusterTables {
         }
     }
 
+    /// Whether the leader is deploying, for an administrator, files that a deployer has written.
+    public func deploysUntrustedFiles(ofStack name: String) -> Bool {
+        let untrusted = revisions(of: .files(name)).filter { $0.written?.isUntrusted == true }.map(\.id)
+        return untrusted.contains { id in
+            deployments(ofStack: name).contains { $0.isExecuting && $0.isOfAdministrator && $0.files?.id == id }
+        }
+    }
+
     /// The kept files to which nothing refers after the changes.
     func unusedFiles(after changes: [StateChange]) -> [Revision] {
         var stacks: Set<String> = []

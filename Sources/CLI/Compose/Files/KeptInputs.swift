@@ -108,6 +108,11 @@ extension KeptProject {
         }
         notes.deployedValues = notes.included.removeValue(forKey: "") ?? [:]
         values = notes.deployedValues.filter { loader.stored[$0.key] == nil }
+        let path = ProjectFolder.absolute(".env", in: folder)
+        guard let read = loader.dotEnv, files[path] == read.bytes, decrypted[path] == nil, decrypted[""] == nil
+        else { return }
+        notes.readsDotEnv = true
+        for name in read.names where !loader.overridden.contains(name) { values[name] = nil }
     }
 }
 

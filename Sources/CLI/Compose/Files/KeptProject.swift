@@ -14,6 +14,8 @@ public struct KeptProject: Hashable, Sendable {
         var edition: String?
         var namingFolder: String?
         var shipsFiles = false
+        /// Whether the `.env` that has given variables is among the files, because it is also an `env_file`.
+        var readsDotEnv = false
         /// Like ``KeptProject/values``, for the env files of each `include`.
         var included: [String: [String: String]] = [:]
         /// The values as they were deployed, also those of stored variables.
@@ -41,7 +43,7 @@ public struct KeptProject: Hashable, Sendable {
     public var folder: String
     /// By absolute path.
     public var files: [String: [UInt8]] = [:]
-    /// The variables that the managers do not store for the stack.
+    /// The variables that come neither from the managers nor from a kept `.env`.
     public var values: [String: String] = [:]
     public var notes = Notes()
     /// Decrypted values, which are never stored. The key is empty for ``values``, and else that of an `include` or the
@@ -75,18 +77,6 @@ public struct KeptProject: Hashable, Sendable {
     /// The kept values as an env file.
     public var environmentFile: String { Self.lines(values.filter { !$0.value.contains(Self.withheld) }) }
 
-    /// Replaces a file. The values that came from `.env` follow its lines.
-    public mutating func edit(_ path: String, to bytes: [UInt8]) {
-        let former = files.updateValue(bytes, forKey: path)
-        guard path == ProjectFolder.absolute(".env", in: folder), let former else { return }
-        let (old, new) = (
-            ComposeLoader.settings(inEnvironmentFile: former), ComposeLoader.settings(inEnvironmentFile: bytes)
-        )
-        for name in Set(old.keys).union(new.keys) where old[name] != new[name] && values[name] == old[name] {
-            values[name] = new[name]
-        }
-    }
-
     /// Gives variables the values that they had in the deployment.
     public mutating func revert(_ names: Set<String>, _ stored: inout StoredVariables) {
         for name in names { (values[name], stored.values[name]) = (notes.deployedValues[name], nil) }
@@ -114,6 +104,7 @@ public struct KeptProject: Hashable, Sendable {
         let texts = composeFiles
         do throws(ComposeError) {
             try loader.addEnvironment(stored: stored, for: texts)
+            if notes.readsDotEnv { try loader.addEnvironment(beside: texts.first?.name ?? "") }
             try loader.addEnvironment(dotEnv: [Self.file(of: own.filter { given[$0.key] == nil })])
             if notes.isFromBrowser, let text = texts.first {
                 try loader.check(standalone: text, stored: stored, hasVolumesForFolders: true)

@@ -35,6 +35,12 @@ struct LeaderExecutor: PlanExecutor {
         if request.Files != nil, try DockerJSON.encode(request).count > DeploymentLimits.planRequestBytes {
             request.Files = nil
         }
+        // Without them, the managers could not tell that a deployer has written the services.
+        if request.Files == nil, deployment.plan.isFromKeptFiles, deployment.plan.kept?.isUntrusted == true {
+            throw CommandFailure(
+                "no service was changed, because the files have become too large to be kept: shorten them, or deploy "
+                    + "from the stack's folder")
+        }
         guard steps.services.count <= DeploymentLimits.plannedServices,
             steps.surplusObjects.count + steps.createdObjects.count <= DeploymentLimits.plannedObjects,
             try DockerJSON.encode(request).count <= DeploymentLimits.planRequestBytes

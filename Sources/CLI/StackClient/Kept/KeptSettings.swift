@@ -69,7 +69,9 @@ extension KeptProject {
     /// Takes the decrypted values from the running services.
     init(_ written: WrittenFiles, texts: KeptSettings.Texts = [:]) throws {
         guard let settings = try? DockerJSON.decode(KeptSettings.self, from: Array(written.settings.utf8)),
-            settings.version == KeptSettings.currentVersion
+            settings.version == KeptSettings.currentVersion,
+            // An editor opens these paths, and only those of the files are checked.
+            Set(settings.notes.composeFiles).isSubset(of: written.files.map(\.path))
         else {
             throw CommandFailure(
                 "the stack's kept files are not of format \(KeptSettings.currentVersion): upgrade swarmctl, or deploy "

@@ -73,12 +73,7 @@ package struct KeptStack: Sendable {
     }
 
     /// The edits, in the unified format.
-    package var textDifference: [String] {
-        project.files.keys.sorted().filter { project.files[$0] != original.files[$0] }.flatMap { path in
-            ["--- \(project.name(of: path))"]
-                + TextDifference.hunks(from: original.files[path] ?? [], to: project.files[path] ?? [])
-        }
-    }
+    package var textDifference: [String] { TextDifference.lines(from: original, to: project) }
 }
 
 extension KeptProject {

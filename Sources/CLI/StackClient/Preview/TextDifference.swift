@@ -1,4 +1,4 @@
-package import ClusterModel
+package import Compose
 
 /// The difference of texts, in the unified format of `diff -u`.
 package enum TextDifference {
@@ -8,7 +8,7 @@ package enum TextDifference {
     private static let searchedLines = 6000
 
     /// The kept values count as a file named `(variables)`.
-    package static func lines(from old: WrittenFiles, to new: WrittenFiles) -> [String] {
+    package static func lines(from old: KeptProject, to new: KeptProject) -> [String] {
         let (before, after) = (contents(of: old), contents(of: new))
         return Set(before.keys).union(after.keys).sorted().flatMap { name -> [String] in
             guard before[name] != after[name] else { return [] }
@@ -19,11 +19,9 @@ package enum TextDifference {
         }
     }
 
-    private static func contents(of written: WrittenFiles) -> [String: [UInt8]] {
-        var contents: [String: [UInt8]] = [:]
-        for file in written.files { contents[String(file.path.trimmingPrefix(written.folder + "/"))] = file.content }
-        let values: [String] = written.values.map { "\($0.key)=\($0.value)\n" }.sorted()
-        if !values.isEmpty { contents["(variables)"] = Array(values.joined().utf8) }
+    private static func contents(of project: KeptProject) -> [String: [UInt8]] {
+        var contents = Dictionary(project.files.map { (project.name(of: $0), $1) }) { first, _ in first }
+        if !project.environmentFile.isEmpty { contents["(variables)"] = Array(project.environmentFile.utf8) }
         return contents
     }
 

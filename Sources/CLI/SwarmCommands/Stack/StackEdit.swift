@@ -171,10 +171,9 @@ private struct SavedEdit {
             let own = try bytes(of: path)
             // A file that the user has only looked at does not undo a colleague's change.
             if Data(own) == index.original[path], index.versions.count == 1 { continue }
-            guard project.files[path] != nil else {
+            guard project.files.updateValue(own, forKey: path) != nil else {
                 throw CommandFailure("the stack has been deployed without \(path) since this edit began: begin another")
             }
-            project.edit(path, to: own)
         }
     }
 

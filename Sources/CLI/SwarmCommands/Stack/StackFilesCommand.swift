@@ -15,7 +15,7 @@ struct StackFilesCommand: EngineCommand {
             EXAMPLES
               swarmctl stack files shop
               swarmctl stack files shop --revision 3 --to shop-3
-              swarmctl stack files shop --values > .env
+              swarmctl stack files shop --values >> .env
             """)
 
     @OptionGroup var connection: ConnectionOptions

@@ -1,6 +1,6 @@
 import AccessSchema
 import ArgumentParser
-import ClusterModel
+import Compose
 package import DockerSchema
 import Glibc
 import Primitives
@@ -46,10 +46,10 @@ struct StackHistory: EngineCommand {
         return (numbers.count == 2 ? numbers[0] : last - 1, last)
     }
 
-    private func files(of name: String, at revision: UInt64, _ engine: EngineClient) async throws -> WrittenFiles {
-        if revision == 0 { return WrittenFiles() }
+    private func files(of name: String, at revision: UInt64, _ engine: EngineClient) async throws -> KeptProject {
+        if revision == 0 { return KeptProject(folder: "/") }
         let view = try await engine.keptFiles(ofStack: name, revision: revision)
-        if let files = view.Files { return try files.written() }
+        if let files = view.Files { return try KeptProject(files) }
         let reason = view.Withheld ? "has files that only an administrator gets" : "has no kept files"
         throw CommandFailure(
             "revision \(revision) of stack \(name) \(reason): `swarmctl stack history \(name)` shows the changed settings"

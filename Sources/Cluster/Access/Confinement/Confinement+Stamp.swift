@@ -6,8 +6,9 @@ extension Confinement {
     /// The service as it is stored: the only place that sets `isConfined` and `avoidsManagers`.
     ///
     /// A deployer's service is confined, and stays so when an administrator changes it: its image and its folders are
-    /// still the deployer's. Other services become confined with their next tasks if their stack has a policy that
-    /// allows them. Confining replaces the tasks, so a change of aliases alone does it only if a deployer adds a name.
+    /// still the deployer's. So is one that an administrator deploys from a deployer's kept files. Other services become
+    /// confined with their next tasks if their stack has a policy that allows them. Confining replaces the tasks, so a
+    /// change of aliases alone does it only if a deployer adds a name.
     public static func stamped(_ service: Service, by caller: Caller, in tables: ClusterTables) -> Service {
         // A command keeps the stamp of its service.
         if service.isCommand { return service }
@@ -23,8 +24,10 @@ extension Confinement {
         {
             return service
         }
-        let staysConfined = !caller.isAdministrator || former?.spec.task.isConfined == true
         let stack = service.spec.stack ?? ""
+        let staysConfined =
+            !caller.isAdministrator || former?.spec.task.isConfined == true
+            || tables.deploysUntrustedFiles(ofStack: stack) && service.spec != former?.spec
         guard staysConfined || tables.stack(named: stack)?.policy != nil else { return service }
         // A confined sidecar would wait for an owner that is not.
         let owner = service.spec.task.networkOwner.flatMap(tables.service(named:))

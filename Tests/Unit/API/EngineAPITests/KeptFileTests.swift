@@ -254,6 +254,16 @@ private struct Shop {
         }
     }
 
+    @Test(arguments: [false, true])
+    func `An administrator's deployment of a deployer's files confines what it writes`(isUntrusted: Bool) async throws {
+        try await Shop.serve { shop in
+            var files = Shop.files("one")
+            files.isUntrusted = isUntrusted
+            try await shop.deploy(files, image: "web:1")
+            #expect(try await shop.tables.service(named: "shop_app")?.spec.task.isConfined == isUntrusted)
+        }
+    }
+
     @Test func `No other route shows the files`() async throws {
         try await Shop.serve { shop in
             var files = Shop.files("unseen")

@@ -51,7 +51,7 @@ import Testing
 
     private func refusal(of kept: KeptProject, editedTo text: String) -> String {
         var edited = kept
-        edited.edit("/srv/stack/compose.yml", to: Array(text.utf8))
+        edited.files["/srv/stack/compose.yml"] = Array(text.utf8)
         do { _ = try edited.load(stack: "app", stored: StoredVariables()) } catch { return error.message }
         return "no refusal"
     }
@@ -129,10 +129,16 @@ import Testing
     }
 
     @Test func anEditOfDotEnvReachesItsVariables() throws {
-        var kept = try deployed("services: {web: {image: 'web:$TAG', env_file: .env}}", files: [".env": "TAG=1"]).kept
-        kept.edit("/srv/stack/.env", to: Array("TAG=2".utf8))
-        let container = try kept.load(stack: "app", stored: StoredVariables()).plan.services[0].spec.task.container
-        #expect(container.image == "web:2" && container.environment == ["TAG=2"])
+        let text = "services: {web: {image: 'web:$TAG', command: '$URL $OWN', env_file: .env}}"
+        let lines = "TAG=1\nURL=db://${HOST}\nOWN=file\nSPARE=x"
+        var (plan, kept) = try deployed(text, shell: ["HOST": "h", "OWN": "shell"], files: [".env": lines])
+        try expectSame(plan, from: kept)
+        kept.files["/srv/stack/.env"] = Array(lines.replacing("=1", with: "=2").replacing("db:", with: "pg:").utf8)
+        kept.files["/srv/stack/compose.yml"] = Array(text.replacing("$OWN", with: "$OWN $SPARE").utf8)
+        plan = try kept.load(stack: "app", stored: StoredVariables()).plan
+        let container = plan.services[0].spec.task.container
+        #expect(container.image == "web:2" && container.arguments == ["pg://h", "shell", "x"])
+        #expect(container.environment == ["OWN=file", "SPARE=x", "TAG=2", "URL=pg://h"])
     }
 
     @Test func decryptedValuesAreApartFromWhatIsStored() throws {
@@ -161,8 +167,7 @@ import Testing
         #expect(refusal(of: kept, editedTo: "secrets: {a: {file: /etc/passwd}}").contains("does not keep"))
         #expect(
             refusal(of: kept, editedTo: "services: {web: {image: web, volumes: ['~:/h']}}").contains("HOME is not set"))
-        kept.edit(
-            "/srv/stack/compose.yml", to: Array("services: {web: {image: web, environment: [PATH, A=$PATH]}}".utf8))
+        kept.files["/srv/stack/compose.yml"] = Array("services: {web: {image: web, environment: [PATH, A=$PATH]}}".utf8)
         let plan = try kept.load(stack: "app", stored: StoredVariables()).plan
         #expect(plan.services[0].spec.task.container.environment == ["A=", "PATH"])
     }

@@ -1,7 +1,12 @@
+import AccessSchema
+import ClusterModel
+import Compose
+import DockerSchema
 import Foundation
 import SwarmClient
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 /// `stack files --to` writes only below its folder.
@@ -19,6 +24,16 @@ import Testing
             let paths = try KeptFolder(root: folder + "/to").write(files, around: "/srv/shop", overwrites: false)
             #expect(paths == [folder + "/to/base.yml", folder + "/to/shop/compose.yml"])
         }
+    }
+
+    @Test func `An editor gets no path that is not a kept file`() throws {
+        var (written, notes) = (WrittenFiles(), KeptProject(text: "", hidden: [:]).notes)
+        written.files = [WrittenFiles.File(path: notes.composeFiles[0], content: [])]
+        written.settings = try DockerJSON.text(KeptSettings(notes: notes, spots: [:]))
+        #expect(try KeptProject(KeptFiles(written)).editablePaths == notes.composeFiles)
+        notes.composeFiles = ["/../../root/.profile"]
+        written.settings = try DockerJSON.text(KeptSettings(notes: notes, spots: [:]))
+        #expect(throws: CommandFailure.self) { try KeptProject(KeptFiles(written)) }
     }
 
     @Test(arguments: ["/srv/../out", "/srv/../\u{301}out", "/srv/link/out"])

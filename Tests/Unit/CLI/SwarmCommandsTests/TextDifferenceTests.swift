@@ -1,5 +1,6 @@
 import AccessSchema
 import ClusterModel
+import Compose
 import DockerSchema
 import Primitives
 import StackClient
@@ -9,14 +10,14 @@ import Testing
     private func bytes(_ lines: [String]) -> [UInt8] { Array(lines.map { $0 + "\n" }.joined().utf8) }
 
     @Test func `Files and values are compared by name`() {
-        var old = WrittenFiles()
-        (old.folder, old.values) = ("/shop", ["TAG": "1"])
-        old.files = [WrittenFiles.File(path: "/shop/compose.yaml", content: bytes(["a", "b", "c", "d", "e"]))]
+        var old = KeptProject(folder: "/shop")
+        old.values = ["TAG": "1", "TOKEN": KeptProject.placeholder(for: "TOKEN")]
+        old.files["/shop/compose.yaml"] = bytes(["a", "b", "c", "d", "e"])
         var new = old
-        new.files[0].content = bytes(["a", "b", "c", "d", "E"])
+        new.files["/shop/compose.yaml"] = bytes(["a", "b", "c", "d", "E"])
         new.values = [:]
         let expected: [String] = [
-            "--- (variables)", "+++ /dev/null", "@@ -1,1 +0,0 @@", "-TAG=1",
+            "--- (variables)", "+++ /dev/null", "@@ -1,1 +0,0 @@", "-TAG=\"1\"",
             "--- compose.yaml", "+++ compose.yaml", "@@ -2,4 +2,4 @@", " b", " c", " d", "-e", "+E",
         ]
         #expect(TextDifference.lines(from: old, to: new) == expected)
