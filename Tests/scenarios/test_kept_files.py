@@ -147,6 +147,13 @@ class KeptInputs(EditCase):
         self.edit('sed -i s/red/blue/ "$1"', "--yes")
         self.assertEqual((self.container()["Mounts"], mounts[0]["Type"]), (mounts, "bind"))
 
+    def test_removed_stack_returns_unless_it_needs_a_secrets_file(self) -> None:
+        self.project({"compose.yml": FILE + "    secrets: [key]\nsecrets: {key: {file: key.txt}}\n", "key.txt": "hush"}, LEVEL="info")
+        self.swarmctl("stack", "rm", self.name)
+        self.fails_with("does not keep its content", self.edit, "true", "--yes")
+        self.edit('sed -i /secrets/d "$1"', "--yes")
+        self.assertEqual(self.container()["Env"], ["COLOR=red", "LEVEL=info"])
+
     def test_files_of_other_deployments_stay(self) -> None:
         self.project({"compose.yml": FILE}, LEVEL="info")
         self.project({"compose.yml": FILE.replace("web:", "other:", 1)}, LEVEL="info")

@@ -97,9 +97,12 @@ package struct StackObjects: Sendable {
         for (kind, plans) in [(PayloadKind.secrets, plan.secrets), (.configs, plan.configs)] {
             for payload in plans where payload.source == .external && used.contains(payload.name) {
                 guard !self[kind].contains(where: { $0.Spec.Name == payload.name }) else { continue }
-                throw CommandFailure(
-                    "\(payload.place): \(kind.singular) \"\(payload.name)\" is declared as external, but could not be "
-                        + "found. Create it before the stack is deployed")
+                // Kept files treat an object from a file as external, and `stack rm` has removed it.
+                let fault =
+                    plan.isFromKeptFiles
+                    ? "does not exist, and the stack does not keep its content: create it, or deploy from the stack's folder"
+                    : "is declared as external, but could not be found. Create it before the stack is deployed"
+                throw CommandFailure("\(payload.place): \(kind.singular) \"\(payload.name)\" \(fault)")
             }
         }
     }
