@@ -60,10 +60,10 @@ class KeptRevisions(KeptCase):
         self.assertEqual((self.kept(), self.kept("--revision=2")), (text(1), text(2, "second")))
 
     def test_leader_keeps_the_files_of_a_client_that_has_left(self) -> None:
-        self.release(text(1), "--detach", "--on-failure=rollback")
+        self.release(text(1), "--detach")
         self.assertEqual(self.kept(), text(1))
         self.swarmctl("stack", "wait", self.name)
-        self.release(text(1, "later"), "--detach", "--on-failure=rollback")
+        self.release(text(1, "later"), "--detach")
         self.swarmctl("stack", "wait", self.name)
         self.assertEqual((self.revisions(), self.kept()), (["1"], text(1, "later")))
         self.swarmctl("stack", "rm", self.name)
