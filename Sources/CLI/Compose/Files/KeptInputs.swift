@@ -120,6 +120,8 @@ extension KeptProject {
 struct InputDefinition {
     /// It covers the variables of `content`, except for those that are held.
     let digest: String
+    /// Its variables that are held.
+    let heldNames: [String]
     /// Whether it needs a file, or a variable that is held.
     let lacksInput: Bool
 
@@ -127,7 +129,8 @@ struct InputDefinition {
         let written = object["content"]?.element.written
         let names = Element.variableNames(in: written) + [object["environment"]?.element.text].compactMap { $0 }
         let values = names.map { held.contains($0) ? "" : environment[$0] ?? "" }
-        lacksInput = object["file"] != nil || !held.isDisjoint(with: names)
+        heldNames = held.intersection(names).sorted()
+        lacksInput = object["file"] != nil || !heldNames.isEmpty
         digest = ContentVersion.of(Array(([Self.text(of: object.element)] + (lacksInput ? values : [])).joined().utf8))
     }
 

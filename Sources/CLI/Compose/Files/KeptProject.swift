@@ -159,10 +159,13 @@ extension KeptProject {
                 of: object, project.environments[object.place.file] ?? loader.environment, held: held)
             guard origin.lacksInput else { continue }
             guard let known = notes.origins[setting], known.digest ?? origin.digest == origin.digest else {
+                let (input, remedy) =
+                    origin.heldNames.isEmpty
+                    ? ("its file", "write content:")
+                    : (origin.heldNames.joined(separator: ", "), "store that with `swarmctl stack env set`")
                 throw object.error(
-                    "is new or has changed, and needs a file or a variable that the stack does not keep: write "
-                        + "content:, store the variable with `swarmctl stack env set`, or deploy from the stack's folder"
-                )
+                    "is new or has changed, and the stack does not keep \(input): \(remedy), or deploy from the "
+                        + "stack's folder")
             }
             var external = Element.emptyMap.appending("external", .value(true))
             external.place = object.place

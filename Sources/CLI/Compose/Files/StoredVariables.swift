@@ -66,7 +66,8 @@ extension ComposeLoader {
                     + "used: \(unused.sorted().joined(separator: ", "))")
         }
         if !overridden.isEmpty {
-            let source = checkout == nil ? "the shell or --env-file" : "`git follow`"
+            var source = checkout == nil ? "the shell or --env-file" : "`git follow`"
+            if kept != nil { source = "until you set them again, a kept value" }
             hints.append("\(source) overrides these stored variables: \(overridden.joined(separator: ", "))")
         }
         return hints.map { ComposeWarning($0, at: place, cause: .hint) }

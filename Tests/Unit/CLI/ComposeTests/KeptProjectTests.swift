@@ -117,7 +117,8 @@ import Testing
         try expectSame(plan, from: kept)
         #expect(
             refusal(of: kept, editedTo: text.replacing("BARE", with: "TOKEN")).contains("not keep the value of TOKEN"))
-        #expect(refusal(of: kept, editedTo: text.replacing("a ${INLINE}", with: "b ${INLINE}")).contains("has changed"))
+        #expect(
+            refusal(of: kept, editedTo: text.replacing("a ${INLINE}", with: "b ${INLINE}")).contains("not keep INLINE"))
     }
 
     @Test func aStoredVariableReachesTheLinesThatUseIt() throws {
@@ -126,6 +127,13 @@ import Testing
         let container = try kept.load(stack: "app", stored: StoredVariables(["PW": "new"])).plan.services[0].spec.task
             .container
         #expect(container.environment == ["URL=db://new"] && container.arguments == ["new"])
+    }
+
+    @Test func aKeptValueThatOverridesAStoredOneIsNamed() throws {
+        let kept = try deployed("services: {web: {image: 'web:$TAG'}}", shell: ["TAG": "1"]).kept
+        let plan = try kept.load(stack: "app", stored: StoredVariables(["TAG": "2"])).plan
+        #expect(plan.services[0].spec.task.container.image == "web:1")
+        #expect(plan.warnings.contains { $0.message.hasSuffix("a kept value overrides these stored variables: TAG") })
     }
 
     @Test func anEditOfDotEnvReachesItsVariables() throws {
