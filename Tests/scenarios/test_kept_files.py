@@ -154,6 +154,19 @@ class KeptInputs(EditCase):
         self.edit('sed -i /secrets/d "$1"', "--yes")
         self.assertEqual(self.container()["Env"], ["COLOR=red", "LEVEL=info"])
 
+    def test_deployers_files_stay_confined_when_an_administrator_deploys_them(self) -> None:
+        def as_deployer(*words: object, **options: Any) -> Result:
+            return self.execute(*self.command_of(f"dev-{self.name}", "swarmctl", *words), **options)
+
+        self.bed.enrol(f"dev-{self.name}", "--deploy", self.name)
+        self.bed.on("n1", "swarmctl", "image", "push", IMAGE)
+        as_deployer("stack", "deploy", "-c", self.write("theirs/compose.yml", FILE), self.name)
+        as_deployer("stack", "env", "set", self.name, "OTHER=1", "--deploy")
+        as_deployer("stack", "rm", self.name)
+        self.edit("true", "--yes")
+        # A deployer enters only confined tasks.
+        self.assertEqual(as_deployer("exec", f"{self.name}_web", "printenv", "COLOR").text, "red")
+
     def test_files_of_other_deployments_stay(self) -> None:
         self.project({"compose.yml": FILE}, LEVEL="info")
         self.project({"compose.yml": FILE.replace("web:", "other:", 1)}, LEVEL="info")
