@@ -15,7 +15,7 @@ struct StackHistory: EngineCommand {
 
             EXAMPLES
               swarmctl stack history shop
-              swarmctl stack history --diff 4 shop       # what revision 4 changed in the files
+              swarmctl stack history --diff 4 shop   # what 4 changed in the files
               swarmctl stack history --diff 2..4 shop
               swarmctl stack rollback --to 3 shop
             """)

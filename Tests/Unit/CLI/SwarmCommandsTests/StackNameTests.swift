@@ -103,7 +103,7 @@ import Testing
             let tables = try await engine.cluster.tables()
             #expect(
                 tables.service(named: "shop_web")?.previousSpec == nil
-                    && tables.revisions.sorted.count { $0.plan == nil } == 1)
+                    && tables.revisions.sorted.count { $0.plan == nil && $0.written == nil } == 1)
         }
     }
 }
