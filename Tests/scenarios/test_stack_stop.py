@@ -149,6 +149,14 @@ class UnusualStackStops(StopCase):
         self.stack("stop")
         self.assertEqual(self.problems(), [])
 
+    def test_a_deployment_does_not_start_the_former_version(self) -> None:
+        hook = {"x-pre-deploy": "sh -c 'sleep 2; echo hook >>/log/order'"}
+        self.deploy({"services": {"db": self.server("db"), "web": self.server("old", "db")}})
+        self.stack("stop")
+        self.order()
+        self.deploy({"services": {"db": self.server("db"), "web": self.server("new", "db", **hook)}})
+        self.assertEqual(self.order(), ["+db", "hook", "+new"])
+
     def test_a_changed_variable_and_a_rollback_wait_for_the_start(self) -> None:
         web = self.server("web", "db", environment=["LEVEL=${LEVEL:-info}"], **{"x-pre-deploy": "true"})
         self.deploy({"services": {"db": self.server("db"), "web": web}})

@@ -24,12 +24,11 @@ extension EngineAPI {
         var draft = PlanDraft(plan: try request.outline(), stack: stack, tables: tables, api: self, exchange: exchange)
         if !deployment.hasPlan {
             try await draft.prepare(request.Services)
-            // The plan's hooks and waits need the stack's tasks.
-            if !exchange.query.flag("keep-stopped") { try await start(stack: stack, ifStoppedIn: tables) }
             let lasting = draft.lastingWarnings
             let specs = draft.tables.services(ofStack: stack).map(\.spec) + draft.plan.services.compactMap(\.hook?.job)
             let files = try await keep(request.Files, deploying: specs, for: deployment)
-            try await store(draft.plan, for: deployment) { deployment in
+            try await store(draft.plan, for: deployment, startsStack: !exchange.query.flag("keep-stopped")) {
+                deployment in
                 // A local account and a user may have the same name. The plan was checked for the caller.
                 (deployment.user, deployment.isOfAdministrator) = (caller.user, caller.isAdministrator)
                 deployment.files = files
@@ -54,14 +53,13 @@ extension EngineAPI {
             return try queue.accept(retry.report, now: cluster.now())
                 + [.update(.deployment(former), bySpec: false)]
         }
-        try await start(stack: stack, ifStoppedIn: try await managerTables())
-        try await store(plan, for: own) { $0.client = .detached }
+        try await store(plan, for: own, startsStack: true) { $0.client = .detached }
         return try Reply.json(try await progress(of: own, after: 0), status: .created)
     }
 
-    private func store(_ plan: DeploymentPlan, for own: StoredDeployment, amend: (inout StoredDeployment) -> Void)
-        async throws
-    {
+    private func store(
+        _ plan: DeploymentPlan, for own: StoredDeployment, startsStack: Bool, amend: (inout StoredDeployment) -> Void
+    ) async throws {
         var plan = plan
         plan.origin = caller.origin
         plan.manager = await cluster.hostname(in: try await managerTables())
@@ -71,7 +69,7 @@ extension EngineAPI {
             try await write(picksName: true) { tables in
                 let changes = try DeploymentQueue(ofStack: own.stack, in: tables).submission(
                     of: plan, for: try tables.deployment(own.id.description, ofStack: own.stack), now: cluster.now(),
-                    id: freshRevisionID, amend: amend)
+                    startsStack: startsStack, id: freshRevisionID, amend: amend)
                 isStored = changes.isEmpty
                 return changes
             }

@@ -43,12 +43,9 @@ enum StackStopRoute: SubjectRoute {
 }
 
 extension EngineAPI {
-    /// The caller must have the right to deploy the stack.
-    func start(stack name: String, ifStoppedIn tables: ClusterTables) async throws {
+    fileprivate func start(stack name: String, ifStoppedIn tables: ClusterTables) async throws {
         guard tables.isStopped(stack: name) else { return }
-        try await changeRecord(ofStack: name) { record, _ in
-            if record.stoppedAt.take() != nil { record.startedAt = cluster.now() }
-        }
+        try await write { $0.start(ofStack: name, now: cluster.now()) }
     }
 
     /// Starts the stack of a service that `docker stack deploy` has written. Other writes leave it stopped.

@@ -22,11 +22,13 @@ extension DeploymentQueue {
     /// The next transaction that stores a plan; empty once it is stored. The last one hands the deployment to the leader,
     /// so a plan begins only when it is whole.
     ///
-    /// - Parameter amend: changes the deployment in the last transaction.
+    /// - Parameters:
+    ///   - startsStack: whether the last transaction ends a stop, since the plan's hooks and waits need tasks.
+    ///   - amend: changes the deployment in the last transaction.
     /// - Throws: ``Failure`` if the deployment has ended, or the stack's plans are too large.
     public func submission(
-        of plan: DeploymentPlan, for stored: StoredDeployment, now: Timestamp, id: () -> RevisionID,
-        amend: (inout StoredDeployment) -> Void = { _ in }
+        of plan: DeploymentPlan, for stored: StoredDeployment, now: Timestamp, startsStack: Bool = false,
+        id: () -> RevisionID, amend: (inout StoredDeployment) -> Void = { _ in }
     ) throws(Failure) -> [Change] {
         if stored.hasPlan { return [] }
         var deployment = try resumed(stored, now: now)
@@ -47,7 +49,8 @@ extension DeploymentQueue {
         deployment.hasPlan = true
         amend(&deployment)
         deployment.clip()
-        return grantTurn(to: &deployment, now: now) + [.create(.revision(part)), .update(deployment)]
+        let start = startsStack ? tables.start(ofStack: stored.stack, now: now) : []
+        return grantTurn(to: &deployment, now: now) + [.create(.revision(part)), .update(deployment)] + start
     }
 
     private func checkRoom(for plan: DeploymentPlan) throws(Failure) {
@@ -86,7 +89,7 @@ extension DeploymentQueue {
     }
 
     /// A new deployment with the plan of a failed one, based on the stack as it is now. Pass the report to
-    /// ``accept(_:seenEvents:followsRollback:now:)``, and the plan to ``submission(of:for:now:id:amend:)`` with a client that is detached.
+    /// ``accept(_:seenEvents:followsRollback:now:)``, and the plan to ``submission(of:for:now:startsStack:id:amend:)`` with a client that is detached.
     ///
     /// - Parameter caller: a report with only the new ID and the author.
     /// - Throws: ``Failure`` `failedPrecondition` if there is an obstacle.

@@ -189,6 +189,10 @@ private struct Pass {
             wakeAt = tables.stopTasks(of: service, now: now, &batch)
             return
         }
+        if tables.awaitsDeployment(service) {
+            wakeAt = now + OrchestrationLimits.dependencyInterval
+            return
+        }
         let active = SlotTable(tables.activeTasks(of: service.id))
         let keys = active.keys
         if service.isAsleep {

@@ -1,7 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
-import Primitives
+public import Primitives
 
 /// A stopped stack keeps its services, and loses its tasks as a sleeping service does: the slots stay, with their volumes
 /// and logs. The loops that own the tasks stop them, and fill no slot until the stack is started.
@@ -25,6 +25,30 @@ extension ClusterTables {
             job.spec.isHook && tasks(of: job.id).contains { !$0.status.state.isTerminal }
         }
         return job.map { "\($0.spec.name) is running: wait for its end" }
+    }
+
+    /// The end of a stack's stop; empty if it is not stopped.
+    public func start(ofStack name: String, now: Timestamp) -> [Change] {
+        guard var record = stack(named: name), record.stoppedAt != nil else { return [] }
+        (record.stoppedAt, record.startedAt) = (nil, now)
+        return [.update(.stack(record), bySpec: false)]
+    }
+
+    /// Whether the service stays without tasks, because the deployment that has started its stack is yet to change it.
+    /// The former version must not run on data that was restored or converted for the new one.
+    func awaitsDeployment(_ service: Service) -> Bool {
+        // A sidecar and its owner are placed together.
+        guard let record = service.spec.stack.flatMap({ stack(named: $0) }), let start = record.startedAt,
+            activeTaskCount(of: service.id) == 0, !sharesNetwork(service)
+        else { return false }
+        let name = service.spec.name
+        return deployments(ofStack: record.name).contains { deployment in
+            guard deployment.isExecuting, deployment.meta.createdAt <= start,
+                let action = plan(of: deployment)?.services.first(where: { $0.name == name })?.action
+            else { return false }
+            return (action.isChange || action == .remove)
+                && !deployment.events.contains { $0.subject == name && [.written, .kept].contains($0.kind) }
+        }
     }
 
     /// Whether a stop of its stack vacates the task's slot. Finished work keeps its slot, and so does not run again. A

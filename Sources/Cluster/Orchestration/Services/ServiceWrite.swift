@@ -113,8 +113,14 @@ extension ServiceUpdates {
         spec.keepConfinement(of: service.spec)
         try checkStart(service, spec, tables)
         let now = tables.startOfRun(of: spec, at: now)
-        let updated = updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
+        var updated = updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
             .keepingRollbackTarget(of: service, in: tables, now: now).revived(in: tables)
+        // No outdated task would begin the update, which watches the new ones.
+        if updated.update == nil, updated.taskVersion != service.taskVersion, !spec.mode.isJob,
+            tables.awaitsDeployment(service)
+        {
+            updated.update = UpdateStatus(state: .updating, startedAt: now, message: "update in progress")
+        }
         return updated == service ? nil : updated
     }
 

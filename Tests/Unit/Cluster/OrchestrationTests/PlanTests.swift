@@ -36,8 +36,8 @@ import Testing
     /// - Parameter limit: the number of transactions after which the API dies.
     private mutating func store(_ plan: DeploymentPlan, for id: DeploymentID, limit: Int = 100) throws {
         for _ in 0..<limit {
-            let revision = RevisionID(using: &shop.world.random)
-            let changes = try shop.queue.submission(of: plan, for: try #require(shop[id]), now: shop.world.now) {
+            let (revision, stored) = (RevisionID(using: &shop.world.random), try #require(shop[id]))
+            let changes = try shop.queue.submission(of: plan, for: stored, now: shop.world.now, startsStack: true) {
                 revision
             }
             if changes.isEmpty { return }
@@ -107,6 +107,25 @@ import Testing
         try endHook(.complete)
         try shop.pass(seconds: 6)
         #expect(shop.images == ["api a2", "web v2"] && shop.world.tables.revisions(of: .deployment(id)).isEmpty)
+    }
+
+    @Test(arguments: [(TaskState.complete, "v2"), (.failed, "v1")])
+    mutating func `A plan starts a stopped stack, but not the versions that it replaces`(hook: TaskState, image: String)
+        throws
+    {
+        var record = StackRecord(id: StackID(value: 9), name: "shop")
+        record.stoppedAt = shop.world.now
+        try shop.world.create(.stack(record))
+        _ = try submit(step("web", hasHook: true))
+        func images(_ shop: inout Shop) throws -> [String] {
+            try shop.pass(seconds: 5)
+            try shop.world.settle(.replicas)
+            return try ["api", "web"].flatMap { shop.world.active(try shop.service($0)).map(\.spec.container.image) }
+        }
+        #expect(try images(&shop) == ["v1"])
+        try endHook(hook)
+        #expect(try images(&shop) == ["v1", image])
+        #expect(try shop.service("web").isRollingOut == (hook == .complete))
     }
 
     @Test mutating func `An administrator's retry keeps a deployer's limits`() throws {
