@@ -87,14 +87,19 @@ class StackStop(StopCase):
         for verb in ("stop", "start"):
             self.fails_with("not found", self.swarmctl, "stack", verb, self.name)
         file, web = {"services": {"web": self.server("web")}}, f"{self.name}_web"
+        file["services"]["job"] = self.note("job", deploy={"mode": "replicated-job"})
         self.deploy(file)
         self.stack("stop")
         for words in (["scale", f"{web}=2"], ["update", "--env-add", "A=1", web], ["rollback", web]):
             self.assertIn(f"swarmctl stack start {self.name}", self.swarmctl("service", *words).output)
-        self.fails_with("is stopped", self.swarmctl, "service", "run", web, "true")
+        self.fails_with("is stopped", self.swarmctl, "service", "run", web, "--", "true")
+        self.fails_with("is stopped", self.swarmctl, "service", "run", f"{self.name}_job")
+        for verb in ("ps", "status"):
+            self.assertEqual(self.stack(verb).count(f"swarmctl stack start {self.name}"), 1)
+        self.assertIn("the deployment starts it", self.deploy(file, "--dry-run").stderr)
         self.assertEqual(self.living(), [])
         self.deploy(file)
-        self.assertEqual(len(self.tasks(web)), 1)
+        self.assertEqual((len(self.tasks(web)), self.order().count("job")), (1, 1))
 
         self.stack("stop", "--detach")
         self.stack("rm")
@@ -164,6 +169,7 @@ class UnusualStackStops(StopCase):
         for level in ("debug", "trace"):
             changed = self.swarmctl("stack", "env", "set", self.name, f"LEVEL={level}", "--deploy")
             self.assertIn("x-pre-deploy", changed.stderr)
+            self.assertNotIn("runs first", changed.output)
         self.stack("rollback")
         self.assertEqual((self.living(), self.problems()), ([], []))
         self.stack("start")
@@ -176,7 +182,7 @@ class UnusualStackStops(StopCase):
         self.deploy({"services": {"db": db}, "volumes": {"data": {"x-backup": backup}}})
         self.shell("db", "echo old >/data/row")
         self.stack("stop")
-        self.becomes(lambda: "scheduled" in self.swarmctl("volume", "backups").text, True)
+        self.becomes(lambda: "scheduled" in self.swarmctl("volume", "ls", "--backups").text, True)
         self.stack("start")
         self.shell("db", "echo new >/data/row")
         self.stack("stop")

@@ -1,7 +1,6 @@
 package import ClusterModel
 package import ClusterState
 import DockerSchema
-import Orchestration
 import Primitives
 
 /// A service's published port at which clients reach another program. It is a problem if no node can open the port, and
@@ -17,7 +16,7 @@ package struct PortConflict {
     package static func all(of spec: ServiceSpec, _ ports: [PortConfig], on nodes: [Node], in tables: ClusterTables)
         -> [PortConflict]
     {
-        if spec.mode == .replicated(0) || tables.isStopped(stack: spec.stack) { return [] }
+        if spec.mode == .replicated(0) { return [] }
         return ports.filter { $0.mode == .ingress }.compactMap { PortConflict($0, of: spec.name, nodes, tables) }
     }
 

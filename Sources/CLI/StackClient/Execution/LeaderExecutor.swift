@@ -155,9 +155,11 @@ extension PlanRequest {
             var (write, job) = (Services[index].Service, Services[index].PreDeploy?.Job)
             let (service, former) = (deployment.plan.service(named: step.name), objects.service(named: step.name)?.Spec)
             let resolves = policy.leavesImageToManagers(service)
-            try complete(
-                &write, resolves: resolves && spec.task.container.image != former?.TaskTemplate?.ContainerSpec?.Image)
-            try complete(&job, resolves: resolves)
+            let isNewImage = spec.task.container.image != former?.TaskTemplate?.ContainerSpec?.Image
+            try complete(&write, resolves: resolves && isNewImage)
+            // The service takes the image of its hook, and `changed` leaves an unchanged one alone.
+            let keepsImage = !isNewImage && service?.preDeploy?.image == nil && policy.resolution == .changed
+            try complete(&job, resolves: resolves && !keepsImage)
             if let former { write?.Spec = Docker.ServiceSpec(spec).clearingOmissions(of: former) }
             if step.action == .create { write?.FormerVolumes = deployment.review.predecessorVolumes(of: step.name) }
             Services[index].Service = write

@@ -30,6 +30,8 @@ struct DryRun {
         (folderRefusals, awaitedImages, pins) = (files.folderRefusals, awaited, images.pins)
     }
 
+    private var isStopped: Bool { survey.objects.services(of: plan.name).contains(where: \.isStopped) }
+
     func preview() async throws -> StackPreview {
         let (prunes, removed) = (survey.policy.prunes, survey.removals)
         var preview = StackPreview(stack: plan.name)
@@ -39,8 +41,11 @@ struct DryRun {
         }
         preview.objects += describeObjects(survey.objects)
         let review = try await DeploymentReview(of: survey, folderRefusals: folderRefusals, isPreview: true, engine)
-        review.notices.forEach(engine.output.warning)
         (preview.notices, preview.refusals) = (review.notices, review.refusals)
+        if isStopped, !survey.policy.keepsStopped {
+            preview.notices.append("stack \(plan.name) is stopped, and the deployment starts it")
+        }
+        preview.notices.forEach(engine.output.warning)
         preview.hasChangedPayload = !Preflight(survey, engine).changedPayloads.isEmpty
         var objects = survey.objects.expecting(plan)
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
@@ -159,7 +164,9 @@ struct DryRun {
             let other = spec.mode.isJob ? "runs again (--run-jobs)" : "restarted, because \(step.details)"
             preview.notes.append(cause.map { "restarted, because \($0.service) changes" } ?? other)
         }
-        if let hook = step.hook { preview.notes.append("x-pre-deploy runs first: \(hook.title)") }
+        if let hook = step.hook, !(isStopped && survey.policy.keepsStopped) {
+            preview.notes.append("x-pre-deploy runs first: \(hook.title)")
+        }
         return preview
     }
 }

@@ -286,6 +286,7 @@ extension EngineClient {
             [("version", String(service.Version.Index)), ("rollback", revision.map { String($0) } ?? "previous")],
             service.Spec, as: Docker.Updated.self)
         for warning in updated.Warnings ?? [] { Console.error("WARNING: \(warning)") }
+        if let note = service.stopNote { Console.warning(note) }
         // A revision's spec is only known once the service is fetched again.
         return RequestedSpec(
             service.PreviousSpec ?? service.Spec, version: revision == nil ? updated.Version : nil)

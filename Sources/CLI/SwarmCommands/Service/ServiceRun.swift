@@ -89,6 +89,7 @@ struct ServiceRun: EngineCommand {
                 "\(service) is not a job; `swarmctl service update --force \(service)` replaces the tasks of a service, "
                     + "and `swarmctl service run \(service) -- COMMAND` runs a command in a new container")
         }
+        if let note = current.stopNote { throw CommandFailure(note) }
         var spec = current.Spec
         let force = (spec.TaskTemplate?.ForceUpdate ?? 0) + 1
         spec.TaskTemplate?.ForceUpdate = force

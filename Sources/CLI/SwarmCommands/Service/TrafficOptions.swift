@@ -47,9 +47,12 @@ struct TrafficOptions: ParsableArguments {
 }
 
 extension Docker.Service {
+    /// Nil unless its stack is stopped.
+    var stopNote: String? { isStopped ? Spec.Labels?[ClusterTask.stackLabel].map(Self.note(onStopped:)) : nil }
+
     /// Explains why a sleeping or stopped service has no running tasks; nil for other services.
     func sleepNote(now: Timestamp) -> String? {
-        if isStopped { return "\(Spec.Name ?? ID): its stack is stopped" }
+        if let stopNote { return stopNote }
         return AsleepSince.map {
             "\(Spec.Name ?? ID): fell asleep \(Humanize.ago($0, now: now).lowercasedFirst); the next request wakes it"
         }

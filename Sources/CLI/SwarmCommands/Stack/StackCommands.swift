@@ -241,7 +241,7 @@ struct StackTasks: EngineCommand {
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         let services = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
-        let sleepers = services.compactMap { $0.sleepNote(now: LocalTime.now) }.sorted()
+        let sleepers = Set(services.compactMap { $0.sleepNote(now: LocalTime.now) }).sorted()
         if tasks.isEmpty, filter.isEmpty, sleepers.isEmpty { throw CommandFailure("stack \(name) has no tasks") }
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
         if output.format == nil, !output.quiet { for note in sleepers { Console.error(note) } }

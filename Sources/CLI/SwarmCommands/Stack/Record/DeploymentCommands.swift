@@ -57,6 +57,7 @@ struct StackStatus: EngineCommand {
         }
         let (now, shown) = (LocalTime.now, found.present)
         guard !all else { return DeploymentText.table(of: found, now: now).forEach(Console.row) }
+        if try await engine.isStopped(stack: name) { Console.warning(Docker.Service.note(onStopped: name)) }
         DeploymentText.lines(of: shown, now: now).forEach(Console.row)
         do { try await engine.lastOutput(of: shown).forEach(Console.row) } catch {
             Console.warning("the output of its tasks cannot be read: \(error)")
