@@ -9,7 +9,7 @@ struct DataFacts {
     /// Translates the nodes' reports.
     var origins: [LineageID: WriteHistory.Write] = [:]
     var databases: [WriteHistory.Write: String] = [:]
-    /// The databases whose volume has had a protected record since its last `volume rm`.
+    /// The databases whose volume has had a protected record since its last `volume rm`, or choice of other data.
     var protected: Set<String> = []
     /// The data that the present managers have bound a slot to, without an open choice.
     var confirmed: Set<LineageID> = []
@@ -139,6 +139,19 @@ extension Simulation {
         }
     }
 
+    /// A record protects data, not its name: other data that an operator chooses needs a protected record of its own.
+    private func noteChoices(of service: Service, since before: Service, _ tables: ClusterTables) {
+        for chosen in service.volumeBindings where chosen.choice != nil && !before.volumeBindings.contains(chosen) {
+            let lineage = chosen.identity.lineage
+            if tables.volumes.sorted.contains(where: { $0.isProtected && $0.binding.identity.lineage == lineage }) {
+                continue
+            }
+            for mount in service.spec.task.dataMounts(ofSlot: chosen.slot) where mount.target == chosen.target {
+                facts.protected.remove(mount.database)
+            }
+        }
+    }
+
     /// `node rm` ends an unprotected volume that no service uses, as `volume rm` does.
     private func noteEndOfUnusedVolumes(on node: Node, _ tables: ClusterTables) {
         for origin in origins(in: tables.ownVolumes(of: node)) {
@@ -163,6 +176,7 @@ extension Simulation {
                 noteEndOfUnusedVolumes(on: node, tables)
             case (.service(let before), .service(let after)):
                 noteLosses(of: after, since: before)
+                noteChoices(of: after, since: before, tables)
                 facts.confirmed.formUnion(after.volumeBindings.filter { $0.choice == nil }.map(\.identity.lineage))
             case (_, .volume(let record)) where record.isProtected:
                 let database = facts.origins[record.binding.identity.lineage].flatMap { facts.databases[$0] }

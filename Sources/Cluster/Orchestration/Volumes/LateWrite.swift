@@ -56,7 +56,9 @@ enum LateWrite {
             self = .placeAgain(home.id)
             return
         }
-        guard move?.phase != .cancelled,
+        // Without a binding, the task's node would choose an older volume that it has of the slot.
+        let hasOlder = tie != .firm && tables.nodes[node].map { tables.unboundVolumes(of: task, on: $0) } != []
+        guard move?.phase != .cancelled, !hasOlder,
             var (cluster, next) = try? VolumeMoves.start(
                 volume, from: home.id, to: node, bytesPerSecond: 0, isForced: false, id: TransferID(using: &random),
                 in: tables, now: now)

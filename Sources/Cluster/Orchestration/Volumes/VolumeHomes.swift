@@ -53,11 +53,11 @@ extension ClusterTables {
         }
         // A task that runs without its predecessor's anonymous volume may have data to save when it stops.
         if !service.dataLosses.isEmpty, task.spec.container.mounts.allSatisfy({ $0.folderName == nil }),
-            let last = lastContainer(in: TaskSlot(of: task)), last.isActive, last.status.state == .running,
-            let node = last.nodeID, nodes[node]?.isAvailable == true,
-            nodes[node]?.satisfies(task.spec.placement) == true
+            let last = lastContainer(in: TaskSlot(of: task)), last.status.state == .running,
+            let node = last.nodeID.flatMap({ nodes[$0] }), last.isActive ? node.isAvailable : node.isHeard,
+            node.satisfies(task.spec.placement)
         {
-            return node
+            return node.id
         }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
     }

@@ -140,6 +140,20 @@ import Testing
         #expect(cluster.places(web).first == 1 && cluster.originals("late-1") == [isUpdate ? 1 : 0])
     }
 
+    @Test mutating func aReplicaReturnsToItsVolumeIfTheNextNodeHasAnOlderOne() throws {
+        let web = try deploy {
+            $0.mode = .replicated(2)
+            $0.update.parallelism = 2
+        }
+        var older = volume(of: web)
+        (older.name, older.data?.identity) = ("older", VolumeIdentity(lineage: LineageID(value: 99)))
+        try cluster.update(web) { $0.task.container.image = "v2" }
+        try writeAtStop(web)
+        try cluster.report(1) { $0[older.name] = older }
+        try cluster.play(for: 30)
+        #expect(cluster.places(web).first == 0 && cluster.originals("late-1") == [0])
+    }
+
     @Test mutating func aServiceThatIsNotStickyLeavesItsVolume() throws {
         let web = try deploy { $0.labels[SlotHomes.label] = "false" }
         try cluster.set(0, .drain)

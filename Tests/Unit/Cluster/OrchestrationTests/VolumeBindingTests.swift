@@ -508,6 +508,20 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(crash == .later ? .runs(0, first) : .waits(.volumeMissing))
     }
 
+    /// A node is ready just before it reports that the task of the backup has ended.
+    @Test mutating func anUpdateDoesNotTrustATaskThatRunsOnlyInTheBackup() throws {
+        let task = try start(on: volume(first))
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        world.wait(.seconds(10))
+        let next = try world.task(of: try world.stored(db), .pending) { $0.desiredState = .preparing }
+        world.wait(.seconds(10))
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .ready, since: world.now), nil)])
+        try report(0, [volume(first)])
+        try #require(world.tables.tasks[task.id]?.isActive == true)
+        #expect(world.tables.slotData(of: next, VolumeUsers(world.tables))?.doubted == ["data"])
+    }
+
     @Test mutating func aTaskInTheBackupIsOlderThanItsRestoreWhateverTheClocks() throws {
         try start(on: volume(first))
         world.wait(.seconds(-600))
@@ -1050,6 +1064,18 @@ extension VolumeBindingTests {
             let next = try world.stored(db).standIn(for: 1, at: world.now)
             #expect(world.tables.volumeWait(of: next)?.volume == "logs")
         }
+    }
+
+    @Test mutating func aChoiceForOneMountDoesNotEmptyAnotherThatHasNoBinding() throws {
+        try world.update(db) { $0.task.container.mounts = [TransferWorld.mount("logs")] + mounts("data") }
+        var service = try world.stored(db)
+        var chosen = VolumeBinding(slot: 1, target: "/vlogs", volume: "logs", identity: foreign, node: nodes[1])
+        chosen.choice = VolumeBinding.Choice(source: "")
+        service.volumeBindings = [chosen]
+        try world.apply([.update(.service(service), bySpec: false)])
+        try report(0, [volume(first)])
+        let next = try world.stored(db).standIn(for: 1, at: world.now)
+        #expect(world.tables.volumeWait(of: next)?.volume == "data")
     }
 
     @Test mutating func `Choices on two nodes do not draw a shared volume away from its other service`() throws {

@@ -61,9 +61,10 @@ extension DataRule {
         // on its return, and if its clock is wrong, the end gets the time of that report.
         let returnedAt = max(restoredAt, last.nodeID.flatMap { tables.nodes[$0] }?.status.since ?? restoredAt)
         let hasEndedSince = last.status.timestamp > returnedAt + OrchestrationLimits.firstReportsTime
-        // A task that was replaced while its node was away runs only according to the backup.
+        // A task whose successor was created while its node was away runs only according to the backup.
         let node = last.nodeID.flatMap { tables.nodes[$0] }
-        let isConfirmed = last.isActive || node?.isHeard == true && returnedAt <= task.meta.createdAt
+        let isSuccessor = task.id != last.id && tables.tasks[task.id] != nil
+        let isConfirmed = last.isActive && !isSuccessor || node?.isHeard == true && returnedAt <= task.meta.createdAt
         let hasRunOn = last.status.state == .running && isConfirmed || hasEndedByItself && hasEndedSince
         return last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn
     }

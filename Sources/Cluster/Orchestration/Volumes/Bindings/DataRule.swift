@@ -63,6 +63,12 @@ struct DataRule {
         if let found = place.flatMap({ usable(name, on: $0) }) {
             return adopted(written(insteadOf: found, at: mount) ?? found, at: mount.bindingTarget)
         }
+        // A user's choice for another mount has set the node, but does not give up this mount's data.
+        if !isPlaced, service.volumeBindings.contains(where: { $0.slot == task.slot && $0.choice != nil }),
+            let own = originals(named: name).first(where: { $0.hasData && $0.volume.usedBy == slotName })
+        {
+            return adopted(own, at: mount.bindingTarget)
+        }
         guard !isPlaced, let index,
             place.flatMap({ tables.nodes[$0]?.volumes.named(name) }).map({ $0.copy != nil }) ?? true,
             originals(named: name).isEmpty
