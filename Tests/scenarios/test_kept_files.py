@@ -165,7 +165,7 @@ class KeptInputs(EditCase):
         as_deployer("stack", "rm", self.name)
         self.edit("true", "--yes")
         # A deployer enters only confined tasks.
-        self.assertEqual(as_deployer("exec", f"{self.name}_web", "printenv", "COLOR").text, "red")
+        self.assertEqual(as_deployer("exec", f"{self.name}_web", "sh", "-c", "echo $COLOR").text, "red")
 
     def test_files_of_other_deployments_stay(self) -> None:
         self.project({"compose.yml": FILE}, LEVEL="info")
