@@ -83,6 +83,10 @@ struct StackEdit: EngineCommand {
         // The files of a failed deployment may stay.
         try edit.note(version: stack.project.version)
         try await kept.deployment.runInterruptibly(adding: hint) { await kept.run() }
+        guard !wait.quiet, !stack.textDifference.isEmpty else { return }
+        Console.error(
+            "A deployment from a folder with the former files would undo this edit: "
+                + "`swarmctl stack files \(name) --to FOLDER --force` replaces them")
     }
 }
 
