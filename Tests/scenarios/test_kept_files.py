@@ -31,7 +31,8 @@ class EditCase(LabCase):
 
     def edit(self, script: str, *words: str, **options: Any) -> Result:
         editor = self.write("editor.sh", script)
-        return self.swarmctl("stack", "edit", self.name, *words, VISUAL=f"sh {editor}", TMPDIR=str(self.folder), **options)
+        return self.swarmctl(
+            "stack", "edit", self.name, *words, VISUAL=f"sh {editor}", TMPDIR=str(self.folder), **options)
 
     def container(self, key: str = "web") -> dict[str, Any]:
         return self.bed.get(f"/services/{self.name}_{key}")["Spec"]["TaskTemplate"]["ContainerSpec"]
@@ -42,7 +43,8 @@ class EditCase(LabCase):
 
     def expect_no_change(self) -> None:
         before = self.specs()
-        self.assertIn("Nothing would change", self.edit('echo "# seen" >>"$1"', "--yes", "--prune", LEVEL="mine").stdout)
+        commented = self.edit('echo "# seen" >>"$1"', "--yes", "--prune", LEVEL="mine")
+        self.assertIn("Nothing would change", commented.stdout)
         self.assertEqual(self.specs(), before)
 
 
@@ -77,7 +79,8 @@ class KeptEdits(EditCase):
     def test_variable_reaches_each_setting_and_nothing_else_changes(self) -> None:
         self.project({"compose.yml": FILE}, LEVEL="info")
         self.swarmctl("stack", "env", "set", self.name, "LEVEL=debug", "--deploy", LEVEL="mine")
-        self.assertEqual((self.container()["Args"][-1], self.container()["Env"]), ("debug", ["COLOR=red", "LEVEL=debug"]))
+        container = self.container()
+        self.assertEqual((container["Args"][-1], container["Env"]), ("debug", ["COLOR=red", "LEVEL=debug"]))
         self.swarmctl("service", "scale", "--detach", f"{self.name}_web=2")
         self.fails_with("deploy.replicas", self.swarmctl, "stack", "env", "set", self.name, "LEVEL=trace", "--deploy")
         self.assertEqual(self.container()["Args"][-1], "debug")
@@ -108,7 +111,8 @@ class KeptEdits(EditCase):
         self.write("private.env", "LEAK=file")
         self.swarmctl("stack", "env", "set", self.name, "LEVEL=debug", "--deploy", MINE="shell")
         self.assertEqual(self.container()["Env"], ["LEVEL=debug", "MINE="])
-        self.fails_with("needs your rights", self.swarmctl, "stack", "env", "set", self.name, "CAP=SYS_ADMIN", "--deploy")
+        self.fails_with(
+            "needs your rights", self.swarmctl, "stack", "env", "set", self.name, "CAP=SYS_ADMIN", "--deploy")
         self.fails_with("needs your rights", self.edit, "true", "--yes")
         self.assertNotIn("SYS_ADMIN", str(self.container()))
 
@@ -156,7 +160,8 @@ class KeptInputs(EditCase):
         self.assertEqual((self.container()["Mounts"], mounts[0]["Type"]), (mounts, "bind"))
 
     def test_removed_stack_returns_unless_it_needs_a_secrets_file(self) -> None:
-        self.project({"compose.yml": FILE + "    secrets: [key]\nsecrets: {key: {file: key.txt}}\n", "key.txt": "hush"}, LEVEL="info")
+        text = FILE + "    secrets: [key]\nsecrets: {key: {file: key.txt}}\n"
+        self.project({"compose.yml": text, "key.txt": "hush"}, LEVEL="info")
         self.swarmctl("stack", "rm", self.name)
         self.fails_with("does not keep its content", self.edit, "true", "--yes")
         self.edit('sed -i /secrets/d "$1"', "--yes")
