@@ -146,7 +146,8 @@ import Testing
             $0.update.parallelism = 2
         }
         var older = volume(of: web)
-        (older.name, older.data?.identity) = ("older", VolumeIdentity(lineage: LineageID(value: 99)))
+        older.name = "older"
+        older.data?.identity = VolumeIdentity(lineage: LineageID(value: 99))
         try cluster.update(web) { $0.task.container.image = "v2" }
         try writeAtStop(web)
         try cluster.report(1) { $0[older.name] = older }
