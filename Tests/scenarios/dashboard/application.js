@@ -87,7 +87,7 @@ const stories = {
     await see("#panel table", "web:1.1");
     await check("found");
     await press(`Update ${stack}_web`);
-    await see("dialog", `Nothing is backed up first. Neither x-backup nor a recovery kit protects volume ${stack}_data.`);
+    await see("p", `Nothing is backed up first. Neither x-backup nor a recovery kit protects volume ${stack}_data.`);
     await confirmWith("Update", `swarmctl stack update ${stack} ${stack}_web`);
     await see("#panel table", "Updating…");
     await until("the end of the update", () => !text("#panel table").includes("Updat"), 90);
