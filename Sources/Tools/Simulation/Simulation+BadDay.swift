@@ -65,6 +65,17 @@ extension Simulation {
         }
     }
 
+    /// Follows the advice of a `volume use` that a move has refused.
+    private func cancelMove(of mount: SlotMount, through process: ManagerProcess) {
+        let tables = process.tables
+        guard let name = mount.binding?.volume,
+            let move = tables.transfers.first(where: { $0.phase.isMoving && $0.volumes.contains(name) }),
+            let cluster = try? VolumeMoves.cancel(name, on: move.source, in: tables, now: wallClock(of: process.id))
+        else { return }
+        trace("operator: volume move --cancel \(name)")
+        propose([.update(.cluster(cluster), bySpec: false)], through: process)
+    }
+
     /// - Parameter source: nil for `--empty`.
     private func use(_ source: VolumeCandidate?, at mount: SlotMount, through process: ManagerProcess) {
         let (tables, isForced) = (process.tables, !isCalm && chance.percent(30))
@@ -74,7 +85,9 @@ extension Simulation {
         let use = VolumeUse(mount, isForced: isForced, in: tables, now: wallClock(of: process.id))
         let outcome: VolumeUse.Outcome
         do throws(Failure) { outcome = try use.choose(source, id: HandoverID(using: &chance.random)) } catch {
-            return trace("operator: \(command) is refused: \(error)")
+            trace("operator: \(command) is refused: \(error)")
+            if isCalm { cancelMove(of: mount, through: process) }
+            return
         }
         begin(command + (isForced ? " --force" : ""))
         if let source {
