@@ -35,7 +35,7 @@ FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
 # Packages needed to build and run.
 DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev pkg-config iproute2 nftables util-linux procps busybox-static curl python3
-DEPS += node-xterm libzstd-dev liblzma-dev libbz2-dev zlib1g-dev libyaml-dev g++ binutils git ca-certificates libjemalloc2
+DEPS += node-xterm libjs-codemirror libtomlplusplus-dev libzstd-dev liblzma-dev libbz2-dev zlib1g-dev libyaml-dev g++ binutils git ca-certificates libjemalloc2
 # Servers and tools that `make test` uses.
 BASIC_TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump bind9-dnsutils apache2-utils restic xz-utils zstd bzip2
 BASIC_TEST_DEPS += haproxy pebble openssl python3-gunicorn conntrack xfsprogs btrfs-progs openssh-client tzdata gnupg gpgv
@@ -44,7 +44,7 @@ TEST_DEPS := iperf3 python3-docker systemd openssh-server sudo bind9 nghttp2-ser
 TEST_DEPS += python3-aiosmtpd pdns-server pdns-backend-sqlite3
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
-CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server pipx publicsuffix
+CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server pipx publicsuffix oathtool
 DOCKER_PY := docker==7.1.0
 LEXICON := dns-lexicon==3.25.2
 # An S3 server for the tests of backups, from PyPI.

@@ -24,6 +24,7 @@ enum DashboardRoute: Hashable {
     case variables(stack: String), setVariable(stack: String, name: String, value: String?)
     case outdated(stack: String, asks: Bool)
     case change(DashboardChange)
+    case people(DashboardPeople), setup(DashboardSetup), editor(DashboardEditor), apps(DashboardApps)
     case logIn(password: String), redeem(ticket: String), logOut
 
     private struct Login: Codable {
@@ -49,10 +50,15 @@ enum DashboardRoute: Hashable {
     init?(_ method: String, _ path: String, _ query: DashboardQuery, _ body: [UInt8]) {
         let words = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst().map(String.init)
         guard !words.isEmpty, words.dropFirst().allSatisfy(DashboardRoute.isID) else { return nil }
+        let rest = Array(words.dropFirst())
         let route: DashboardRoute? =
-            switch method {
-            case "GET": DashboardRoute.reading(words, query)
-            case "POST": DashboardRoute.posting(words, body)
+            switch (method, words[0]) {
+            case (_, "people"): DashboardPeople(method, rest, query, body).map { .people($0) }
+            case (_, "setup"): DashboardSetup(method, rest, query, body).map { .setup($0) }
+            case (_, "editor"): DashboardEditor(method, rest, query, body).map { .editor($0) }
+            case (_, "apps"): DashboardApps(method, rest, query, body).map { .apps($0) }
+            case ("GET", _): DashboardRoute.reading(words, query)
+            case ("POST", _): DashboardRoute.posting(words, body)
             default: nil
             }
         guard let route else { return nil }

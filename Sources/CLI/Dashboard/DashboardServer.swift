@@ -180,6 +180,10 @@ final class DashboardServer: Sendable {
             try await noting.perform(action, onStack: name)
             let texts: [String] = warnings.withLock { $0 }
             return try .json(texts)
+        case .people(let request): return try await request.answer(at: seat)
+        case .setup(let request): return try await request.answer(at: seat)
+        case .editor(let request): return try await request.answer(at: seat)
+        case .apps(let request): return try await request.answer(at: seat)
         case .logOut:
             access.withLock { $0.logOut(caller) }
             return .text("", .ok)

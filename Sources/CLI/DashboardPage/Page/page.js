@@ -45,6 +45,9 @@ function create([kind, id, task], row, closed) {
     case "nodes": return id ? nodeView(closed, row) : nodesView();
     case "stacks": return id ? stackView(closed, id) : stacksView(closed);
     case "deploy": return deployView(closed, id);
+    case "apps": return appsView(closed, id);
+    case "settings": return settingsView(closed, id);
+    case "account": return accountView(closed);
     case "logs": return logsView(closed);
     default: return overviewView(closed);
   }

@@ -1,0 +1,2 @@
+// The gallery of applications.
+"use strict";

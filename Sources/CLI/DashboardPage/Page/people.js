@@ -1,0 +1,2 @@
+// The users and logins.
+"use strict";
