@@ -289,6 +289,18 @@ class RefusedMoves(DiskCase):
         self.set(home, "active")
         self.becomes(lambda: (self.places("app"), self.starts("app")), ([home], 2))
 
+    def test_the_advice_moves_a_volume_and_a_folder_off_a_drained_node(self) -> None:
+        app = service("v:/d", f"{self.disk}/data:/data", script=f"{COUNT}; echo kept >>/data/file")
+        self.deploy({"services": {"app": app}, "volumes": {"v": {}}})
+        [home] = self.holders("data")
+        self.drain(home)
+        self.becomes(lambda: f"copy {self.disk}/data to another node with" in self.status(), True)
+        self.copy("data", OTHER[home])
+        self.swarmctl("volume", "move", f"{self.name}_v", OTHER[home])
+        self.becomes(lambda: self.places("app"), [OTHER[home]])
+        self.becomes(lambda: self.starts("app"), 2)
+        self.becomes(lambda: self.swarmctl("exec", f"{self.name}_app.1", "cat", "/data/file").text, "kept\nkept")
+
     def test_a_rebalance_leaves_replicas_with_their_folder(self) -> None:
         self.up(app=service(f"{self.disk}/data:/d", script=COUNT, deploy={"replicas": 2}))
         [home] = self.holders("data")

@@ -85,7 +85,14 @@ extension ClusterTables {
         guard let obstacle else { return nil }
         if coming != nil { return ("its volumes are moving to node \(home.hostname), which \(obstacle)", nil) }
         var text = "its volumes are on node \(home.hostname), which \(obstacle)"
-        if home.status.state == .ready { text += "; `swarmctl volume move` takes them to another node" }
+        if home.status.state == .ready {
+            let folders = heldFolders(of: task, on: home.id).joined(separator: " and ")
+            text +=
+                folders.isEmpty
+                ? "; `swarmctl volume move` takes them to another node"
+                : "; copy \(folders) to another node with `rsync -a --delete`, and then `swarmctl volume move` takes "
+                    + "them there"
+        }
         if home.status.state != .ready, services[task.serviceID]?.volumeBindings.isEmpty == false {
             text += "; `swarmctl volume use \(task.serviceName)` lists the data that it can continue with"
         }
@@ -97,6 +104,15 @@ extension ClusterTables {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
         }
         return (text, Cause(TaskCause.volumeNodeUnavailable, subject: home.hostname))
+    }
+
+    /// The paths of the node's folders without which the task starts on no other node; sorted.
+    private func heldFolders(of task: ClusterTask, on node: NodeID) -> [String] {
+        guard let spec = services[task.serviceID]?.spec, spec.staysWithFolders else { return [] }
+        let paths = PathNeed.all(of: task.spec.container, in: spec).map { $0.path(for: task, on: node, self) }
+        if paths.isEmpty { return [] }
+        let held = storedVolumes { $0.folder?.isHeld == true && $0.binding.node == node && paths.contains($0.name) }
+        return Set(held.map(\.name)).sorted()
     }
 
     /// The node on which another service's task is about to create a volume that this task also mounts. They share it
