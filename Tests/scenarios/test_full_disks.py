@@ -201,6 +201,15 @@ class FilledInOtherWays(FilledCase):
         self.fails_with("the old task runs on", self.swarmctl, "service", "update", "--force", f"{self.name}_video")
         self.assertEqual([task["ID"] for task in self.tasks(f"{self.name}_video")], [before["ID"]])
 
+    def test_a_live_volume_is_named_and_its_removal_is_not_advised(self) -> None:
+        self.deploy(self.video(volumes=["films:/films"]) | {"volumes": {"films": {}}})
+        self.write_in(1, "cat /dev/zero >/films/long")
+        self.becomes(lambda: f"MiB are in the volume {self.name}_films" in self.status(), True)
+        self.assertNotIn("volume rm", self.status())
+        [advice] = re.findall(r"swarmctl (volume inspect \S+)", self.status())
+        self.on("n1", "rm", self.swarmctl(*advice.split(), "--format", "{{.Mountpoint}}").text + "/long")
+        self.becomes(lambda: "disk space" in self.status(), False)
+
     def test_the_advised_commands_free_data_that_was_kept_aside(self) -> None:
         bound, volume = f"{STATE}/uploads", f"{self.name}-aside-20261225T140320"
         aside, used = f"{bound}.before-20261225140320", f"{bound}.before-20261224140320"

@@ -73,20 +73,23 @@ extension NodeCondition: StructMessage {
     }
 }
 
-/// Files on a node's short disk: a running task's own, outside of volumes and binds, or data that was kept aside.
+/// Files on a node's short disk: a running task's own, outside of volumes and binds, a volume, or data that was kept
+/// aside.
 public struct DiskUser: Hashable, Sendable {
     /// The most that one condition names.
     public static let limit = 5
 
     public var task: TaskID?
-    /// The name of the task or of an aside volume, or the absolute path of a bind's former files.
+    /// The name of the task or of a volume, or the absolute path of a bind's former files.
     public var name: String
     /// Allocated bytes, so the holes of sparse files do not count.
     public var bytes: UInt64
     public var inodes: UInt64
+    /// True for a volume that is not kept aside. No message may advise its removal.
+    public var isLive: Bool
 
-    public init(task: TaskID? = nil, name: String, bytes: UInt64, inodes: UInt64) {
-        (self.task, self.name, self.bytes, self.inodes) = (task, name, bytes, inodes)
+    public init(task: TaskID? = nil, name: String, bytes: UInt64, inodes: UInt64, isLive: Bool = false) {
+        (self.task, self.name, self.bytes, self.inodes, self.isLive) = (task, name, bytes, inodes, isLive)
     }
 }
 
@@ -98,6 +101,7 @@ extension DiskUser: StructMessage {
         try coder.field(2, "name", &name)
         try coder.field(3, "bytes", &bytes)
         try coder.field(4, "inodes", &inodes)
+        try coder.field(5, "is_live", &isLive)
     }
 }
 

@@ -167,7 +167,7 @@ public struct RandomObjects: Sendable {
         }
         for index in description.conditions.indices {
             description.conditions[index].diskUsers = description.conditions[index].silentPeers.map { peer in
-                DiskUser(task: TaskID(value: peer.value), name: "\(peer)", bytes: 1, inodes: 2)
+                DiskUser(task: TaskID(value: peer.value), name: "\(peer)", bytes: 1, inodes: 2, isLive: true)
             }
         }
         description.removedVolumes = list { $0.volumeIdentity() }

@@ -142,7 +142,7 @@ extension Problem {
         let text =
             user.task != nil
             ? "\(amount) are files and logs of \(user.name), outside of its volumes and binds"
-            : "\(amount) are kept aside in \(isPath ? "" : "the volume ")\(user.name)"
+            : "\(amount) are \(user.isLive ? "" : "kept aside ")in \(isPath ? "" : "the volume ")\(user.name)"
         let remedy: Docker.Remedy
         if let spec = service?.spec, !spec.mode.isJob {
             let purpose = "If these files are not needed, replace the tasks of \(spec.name)"
@@ -155,6 +155,10 @@ extension Problem {
         } else if user.task != nil {
             remedy = Docker.Remedy(
                 "If these files are not needed, end that task on \(name)", "swarmctl", "rm", "--force", user.name)
+        } else if user.isLive {
+            remedy = Docker.Remedy(
+                "Enlarge the disk, or delete unneeded files from the volume's folder on \(name)", "swarmctl", "volume",
+                "inspect", user.name)
         } else if isPath {
             remedy = Docker.Remedy(unneeded, "rm", "-r", user.name)
         } else {

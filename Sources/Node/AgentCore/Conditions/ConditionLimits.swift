@@ -34,6 +34,8 @@ public enum ConditionLimits {
     static let containerRoom = DiskAmount(bytes: 12 << 20, inodes: 100)
     /// A disk's user is named above this amount, or above a hundredth of the disk.
     static let notableDiskUse = DiskAmount(bytes: 64 << 20, inodes: 10_000)
+    /// The other places among a disk's named users are left for those that one command frees.
+    static let namedLiveVolumes = 2
     /// A smaller change of a short disk's free room causes no new measurement.
     static let leastDiskChange = DiskAmount(bytes: 1 << 20, inodes: 20)
     /// The time between two measurements of a short disk whose free room stays the same.

@@ -45,8 +45,8 @@ public struct DiskReport: Hashable, Sendable {
             : "\(free.bytes >> 20) of \(total.bytes >> 20) MiB were free"
     }
 
-    /// The users with a notable share of the short resource, largest first. Replacing a task has a price, so its files
-    /// must also be a quarter of the room that ends the shortage.
+    /// The users with a notable share of the short resource, largest first. Replacing a task or deleting live data has a
+    /// price, so these must also have a quarter of the room that ends the shortage.
     func largestUsers(of kind: NodeCondition.Kind) -> [DiskUser] {
         let notable = ConditionLimits.notableDiskUse
         let least = kind == .inodes ? min(total.inodes / 100, notable.inodes) : min(total.bytes / 100, notable.bytes)
@@ -55,8 +55,9 @@ public struct DiskReport: Hashable, Sendable {
             kind == .inodes
             ? ConditionLimits.inodes.lacking(free: free.inodes, of: total.inodes)
             : ConditionLimits.diskBytes.lacking(free: free.bytes, of: total.bytes)
-        let sorted = users.filter { share($0) > max(least, $0.task == nil ? 0 : lacking / 4) }
+        let sorted = users.filter { share($0) > max(least, $0.task == nil && !$0.isLive ? 0 : lacking / 4) }
             .sorted { share($0) > share($1) }
-        return Array(sorted.prefix(DiskUser.limit))
+        let surplus = sorted.filter(\.isLive).dropFirst(ConditionLimits.namedLiveVolumes)
+        return Array(sorted.filter { !surplus.contains($0) }.prefix(DiskUser.limit))
     }
 }

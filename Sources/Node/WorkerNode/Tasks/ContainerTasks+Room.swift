@@ -66,15 +66,15 @@ extension ContainerTasks {
         }
     }
 
-    /// Measures the running tasks' own files, and the data that is kept aside, on the file system of a folder.
+    /// Measures the running tasks' own files, the volumes and the data that is kept aside, on the file system of a folder.
     public func diskUsers(besides place: String) async -> [DiskUser] {
         let found = try? await OwnThread.run("disk-users") { [self] () -> [DiskUser] in
             let device = FileIdentity(path: place)?.device
             func isHere(_ path: String) -> Bool { FileIdentity(cached: path)?.device == device }
             var users: [DiskUser] = []
-            func add(_ path: String, task: TaskID? = nil, name: String) {
+            func add(_ path: String, task: TaskID? = nil, name: String, isLive: Bool = false) {
                 guard isHere(path), let size = try? Self.allocation(of: path) else { return }
-                users.append(DiskUser(task: task, name: name, bytes: size.bytes, inodes: size.inodes))
+                users.append(DiskUser(task: task, name: name, bytes: size.bytes, inodes: size.inodes, isLive: isLive))
             }
             var (binds, written) = (Set<String>(), Set<String>())
             for record in records.all {
@@ -85,9 +85,9 @@ extension ContainerTasks {
                     if !mount.readOnly { written.insert(path.plainPath) }
                 }
             }
-            for name in (try? volumes.folders.names()) ?? []
-            where (try? volumes.folders.find(name))?.definition.labels[VolumeFolders.asideLabel] != nil {
-                add(volumes.folders.data(name), name: name)
+            for name in (try? volumes.folders.names()) ?? [] {
+                guard let labels = (try? volumes.folders.find(name))?.definition.labels else { continue }
+                add(volumes.folders.data(name), name: name, isLive: labels[VolumeFolders.asideLabel] == nil)
             }
             for path in binds.sorted() {
                 let parent = path.pathNames.dropLast().map { "/\($0)" }.joined()

@@ -98,6 +98,7 @@ private struct ProblemScene {
             DiskUser(task: TaskID(value: 7), name: "gone.1.b", bytes: 200 << 20, inodes: 9),
             DiskUser(name: "data-aside-1", bytes: 100 << 20, inodes: 9),
             DiskUser(name: "/srv/data.before-1", bytes: 50 << 20, inodes: 9),
+            DiskUser(name: "data", bytes: 40 << 20, inodes: 9, isLive: true),
         ]
         scene.nodes[1].description?.conditions = [condition]
         let problem = try #require(scene.list(at: 5).first)
@@ -105,11 +106,12 @@ private struct ProblemScene {
             problem.Details == [
                 "full", "300 MiB are files and logs of web.1.a, outside of its volumes and binds",
                 "100 MiB are kept aside in the volume data-aside-1", "50 MiB are kept aside in /srv/data.before-1",
+                "40 MiB are in the volume data",
             ])
         #expect(
             problem.Remedies.map(\.Command) == [
                 "swarmctl service update --force web", "swarmctl volume rm data-aside-1", "rm -r /srv/data.before-1",
-                "swarmctl system df", "swarmctl system prune",
+                "swarmctl volume inspect data", "swarmctl system df", "swarmctl system prune",
             ])
         scene.service.spec.update.order = .startFirst
         let first = scene.list(at: 5).first?.Remedies.first?.Command

@@ -104,6 +104,11 @@ import Testing
         let condition = tracker.conditions?.first
         #expect(condition?.measured == "/d is short of space (0 of 1000 MiB were free)")
         #expect(condition?.diskUsers.map(\.name) == ["800", "20"])
+        report.users += [50, 70, 60].map { (size: UInt64) in
+            DiskUser(name: "live-\(size)", bytes: size << 20, inodes: 1, isLive: true)
+        }
+        tracker.diskReport = report
+        #expect(tracker.conditions?.first?.diskUsers.map(\.name) == ["800", "live-70", "live-60", "20"])
         #expect(report.isOutdated(byFree: DiskAmount(bytes: 79 << 20)))
         #expect(!report.isOutdated(byFree: DiskAmount(bytes: 4096)))
     }
