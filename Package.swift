@@ -81,7 +81,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables", "CLibyaml", "COlderGlibc", "Age",
+        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "COlderGlibc", "Age",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -98,7 +98,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
-        "SwarmCommands", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
+        "SwarmCommands", "Applications", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
@@ -453,6 +453,13 @@ let shells: [Target] = [
             "HostCheck", "ImageContents", "SwarmClient", "LocalLab", "MachineSetup", argumentParser, asyncHTTPClient,
             "ClusterState", nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
         ], for: .none),
+    module("CToml"),
+    module(
+        "Applications",
+        [
+            "Primitives", "ClusterModel", "Access", "LinuxSystem", "Compose", "DockerSchema", "AccessSchema",
+            "SwarmClient", "StackClient", "SwarmCommands", "CToml", argumentParser, crypto,
+        ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(
         name: "DashboardPage", path: folder(of: "DashboardPage"), exclude: ["Page"], swiftSettings: settings,
@@ -462,6 +469,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
             "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
+            "Applications", "Sealing", "Access", "Age", "MachineSetup", crypto, x509, asn1,
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
         ], for: .size),
     module(
@@ -472,14 +480,16 @@ let shells: [Target] = [
         ], for: .none),
     module(
         "RootCommand",
-        ["Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Dashboard", "DockerMigration", argumentParser],
-        for: .none),
+        [
+            "Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Applications", "Dashboard",
+            "DockerMigration", argumentParser,
+        ], for: .none),
     program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exports: "no-exports.map"),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",
         [
-            "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand",
+            "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand", "Applications",
             "Access", "StackClient", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,
@@ -559,5 +569,6 @@ let package = Package(
     name: "swarm",
     dependencies: coreOnly ? coreDependencies : coreDependencies + shellDependencies,
     targets: programsOnly ? programs : targets,
-    swiftLanguageModes: [.v6]
+    swiftLanguageModes: [.v6],
+    cxxLanguageStandard: .cxx17
 )

@@ -22,7 +22,7 @@ fail() {
 
 tools=(swiftlang swiftlang-dev libc6-dev libstdc++-15-dev bash dash coreutils git python3)
 libraries=(libc6-dev libstdc++-12-dev libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev libzstd-dev
-    liblzma-dev libbz2-dev zlib1g-dev libyaml-dev openssh-client busybox-static)
+    liblzma-dev libbz2-dev zlib1g-dev libyaml-dev libtomlplusplus-dev openssh-client busybox-static)
 unused=(--exclude='*lldb*' --exclude='*sourcekit*' --exclude='*/clangd' --exclude='*/embedded/*')
 [ "$(cat "$folder/complete" 2>/dev/null)" != "${tools[*]} ${libraries[*]}" ] || exit 0
 rm -f "$folder/complete"
