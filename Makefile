@@ -496,10 +496,11 @@ lint-deps: ## Install those of shellcheck, ruff, mypy, eslint and actionlint tha
 	@Tests/harness/lint/linters.py --install
 
 .PHONY: lint
-lint: lint-deps ## Check format, imports, generated code, scripts and documents.
+lint: lint-deps ## Check format, imports, pins, generated code, scripts and documents.
 	Protocols/check.sh
 	Tests/harness/lint/layers.sh
 	Tests/harness/lint/foundation.py
+	Tests/harness/lint/pins.py
 	Tests/harness/lint/linters.py
 	Tests/harness/lint/tuples.py
 	Tests/harness/lint/isolation.py

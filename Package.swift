@@ -170,6 +170,28 @@ let nioWebSocket = product("NIOWebSocket", of: "swift-nio")
 let protobuf = product("SwiftProtobuf", of: "swift-protobuf")
 let x509 = product("X509", of: "swift-certificates")
 
+/// A product of each package that the programs use only indirectly.
+let indirectProducts: KeyValuePairs<String, String> = [
+    "swift-algorithms": "Algorithms",
+    "swift-async-algorithms": "AsyncAlgorithms",
+    "swift-atomics": "Atomics",
+    "swift-configuration": "Configuration",
+    "swift-distributed-tracing": "Tracing",
+    "swift-http-structured-headers": "RawStructuredFieldValues",
+    "swift-metrics": "Metrics",
+    "swift-nio-http2": "NIOHTTP2",
+    "swift-nio-transport-services": "NIOTransportServices",
+    "swift-numerics": "Numerics",
+    "swift-service-context": "ServiceContextModule",
+    "swift-service-lifecycle": "ServiceLifecycle",
+    "swift-system": "SystemPackage",
+]
+
+/// SwiftPM warns of a package that no target names. A dependency for another platform names it, and builds nothing.
+let pinned: [Target.Dependency] = indirectProducts.map {
+    .product(name: $0.value, package: $0.key, condition: .when(platforms: [.windows]))
+}
+
 // A target depends only on targets above it.
 let core: [Target] = [
     module("Primitives"),
@@ -518,7 +540,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ClusterWire", "EngineAPI", "NodeNetwork", "NodeDaemon",
             "COlderGlibc", logging, argumentParser,
-        ], linking: .staticSwift, exports: "daemon-exports.map"),
+        ] + pinned, linking: .staticSwift, exports: "daemon-exports.map"),
     program("container-init", ["ContainerInit"], linking: .staticExecutable),
     program(
         "snapshot-bench",
@@ -559,6 +581,22 @@ let shellDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/swift-server/async-http-client", exact: "1.37.0"),
 ]
 
+/// What our dependencies depend on. `Tests/harness/lint/pins.py` checks that none is missing.
+let indirectDependencies: [Package.Dependency] = [
+    .package(url: "https://github.com/apple/swift-algorithms", exact: "1.2.1"),
+    .package(url: "https://github.com/apple/swift-async-algorithms", exact: "1.1.4"),
+    .package(url: "https://github.com/apple/swift-atomics", exact: "1.3.0"),
+    .package(url: "https://github.com/apple/swift-configuration", exact: "1.4.0", traits: []),
+    .package(url: "https://github.com/apple/swift-distributed-tracing", exact: "1.7.3"),
+    .package(url: "https://github.com/apple/swift-http-structured-headers", exact: "1.7.0"),
+    .package(url: "https://github.com/apple/swift-metrics", exact: "2.13.0"),
+    .package(url: "https://github.com/apple/swift-nio-transport-services", exact: "1.28.0"),
+    .package(url: "https://github.com/apple/swift-numerics", exact: "1.1.1"),
+    .package(url: "https://github.com/apple/swift-service-context", exact: "1.5.1"),
+    .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
+    .package(url: "https://github.com/apple/swift-system", exact: "1.8.1"),
+]
+
 let targets = coreOnly ? core : core + drivers + shells
 let programs = targets.filter { target in
     guard let path = target.path else { return false }
@@ -567,7 +605,7 @@ let programs = targets.filter { target in
 
 let package = Package(
     name: "swarm",
-    dependencies: coreOnly ? coreDependencies : coreDependencies + shellDependencies,
+    dependencies: coreOnly ? coreDependencies : coreDependencies + shellDependencies + indirectDependencies,
     targets: programsOnly ? programs : targets,
     swiftLanguageModes: [.v6],
     cxxLanguageStandard: .cxx17
