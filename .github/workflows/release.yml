@@ -33,6 +33,8 @@ jobs:
       fail-fast: false
       matrix:
         architecture: [amd64, arm64]
+    # The release appears without ARM64 if only that build fails.
+    continue-on-error: ${{ matrix.architecture == 'arm64' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 355
     container:
@@ -61,6 +63,11 @@ jobs:
         # The packages' timestamps need the history.
         with: {persist-credentials: false, fetch-depth: 0}
       - run: make release-files ARCH=${{ matrix.architecture }}
+        # The job's own timeout would cancel it, and with it the release.
+        timeout-minutes: 340
+        env:
+          # The cross compiler is Debian sid's Swift, which was 6.2.3 at this time.
+          SID_MIRROR: https://snapshot.debian.org/archive/debian/20261030T120000Z
       - uses: actions/upload-artifact@v6
         with:
           name: files-${{ matrix.architecture }}
@@ -83,7 +90,14 @@ jobs:
       - uses: actions/download-artifact@v7
         with: {name: files-amd64, path: .build/release-files/amd64}
       - uses: actions/download-artifact@v7
+        id: arm64
+        continue-on-error: true
         with: {name: files-arm64, path: .build/release-files/arm64}
+      - name: Leave out ARM64
+        if: steps.arm64.outcome != 'success'
+        run: |
+          rm -rf .build/release-files/arm64
+          echo "::warning::This release has no files for ARM64, because their build failed."
       - run: make release-sign
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
