@@ -34,12 +34,11 @@ public struct EngineAPI: Sendable {
     let backups: (any BackupPort)?
     let kitRestore: (any KitRestorePort)?
     /// If nil, a check for newer images answers that it is not supported.
-    public var imageChecks: (any ImageCheckPort)?
+    let imageChecks: (any ImageCheckPort)?
     /// If nil, every request to a receiver fails.
     let notifications: (any NotificationPort)?
     let metrics: (any MetricsPort)?
-    /// The daemon runs it.
-    public let curves: CurveRecorder
+    let curves: CurveRecorder
     let registry: any RegistryPort
     let uploads = RegistryUploads()
     let requests = RequestFigures()
@@ -66,19 +65,17 @@ public struct EngineAPI: Sendable {
     var grant: Grant?
     /// The deployment that the request says it belongs to.
     var deploymentID: String?
-    /// Sets and removes a record at a new DNS provider. Without the daemon's implementation, no provider is accepted.
-    public var tryDNSProvider: @Sendable (ACMESettings) async throws -> Void = { _ in
-        throw Failure(.unavailable, "this engine reaches no DNS provider")
-    }
+    /// Sets and removes a record at a new DNS provider. If nil, no provider is accepted.
+    let tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)?
     /// Names the program or container that would keep the front door from a TCP port of this node.
-    public var doorRival: @Sendable (UInt16) async -> String? = { _ in nil }
-    /// Admits nobody until the daemon has called `admitUsers`.
-    var users = UserGate(applied: { nil }, now: { .zero })
+    let doorRival: @Sendable (UInt16) async -> String?
+    let users: UserGate
 
     /// - Parameters:
     ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
     ///   - metrics: if nil, `GET /metrics` reports only containers and requests.
     ///   - buildKit: makes the BuildKit server, which pushes through the API that it gets.
+    ///   - appliedTables: the state that this manager has applied, without waiting. While it is nil, no user is admitted.
     ///   - check: runs after the built-in checks of names and amounts.
     public init(
         cluster: any ClusterPort, images: any ImagePort, volumes: any VolumePort, node: any NodePort,
@@ -86,6 +83,10 @@ public struct EngineAPI: Sendable {
         remote: (any RemoteContainerPort)? = nil, builds: any BuildPort, metrics: (any MetricsPort)? = nil,
         registry: any RegistryPort, clusterVolumes: (any ClusterVolumePort)? = nil, backups: (any BackupPort)? = nil,
         kitRestore: (any KitRestorePort)? = nil, notifications: (any NotificationPort)? = nil,
+        imageChecks: (any ImageCheckPort)? = nil,
+        tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)? = nil,
+        doorRival: @escaping @Sendable (UInt16) async -> String? = { _ in nil },
+        appliedTables: @escaping @Sendable () -> ClusterTables? = { nil },
         curves: CurveRecorder? = nil, buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
         warn: @escaping @Sendable (String) -> Void = { _ in }, endContainers: @escaping MachineEnd,
         check: @escaping ServiceCheck = { _, _ in [] }
@@ -112,6 +113,10 @@ public struct EngineAPI: Sendable {
         self.backups = backups
         self.kitRestore = kitRestore
         self.notifications = notifications
+        self.imageChecks = imageChecks
+        self.tryDNSProvider = tryDNSProvider
+        self.doorRival = doorRival
+        users = UserGate(applied: appliedTables) { cluster.now() }
         self.buildKit = buildKit(self)
     }
 

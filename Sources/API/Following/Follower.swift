@@ -52,9 +52,7 @@ public struct Follower: Sendable {
 
         mutating func fail(now: Timestamp) {
             failures += 1
-            time =
-                now
-                + FollowLimits.backoff(FollowLimits.runRetry, failures: failures, longest: FollowLimits.longestRunRetry)
+            time = now + FollowLimits.runBackoff.pause(after: failures)
         }
     }
 

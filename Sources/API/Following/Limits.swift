@@ -1,3 +1,5 @@
+import Primitives
+
 /// The limits of following repositories.
 public enum FollowLimits {
     /// The time between polls of a repository that sets none, while there are few repositories.
@@ -19,9 +21,8 @@ public enum FollowLimits {
     /// Deployments at a time, and as many removals of previews. Production may start one more if all are previews.
     public static let concurrentRuns = 2
     public static let runTimeout = Duration.seconds(3600)
-    /// The pause after a first run that could not deploy. It doubles up to ``longestRunRetry``.
-    public static let runRetry = Duration.seconds(2)
-    public static let longestRunRetry = Duration.seconds(300)
+    /// The pauses after runs that could not deploy.
+    static let runBackoff = Backoff(first: .seconds(2), ceiling: .seconds(300))
     /// The runs for a commit that waits or is interrupted. They take about 85 minutes.
     public static let runsPerCommit: UInt64 = 25
     /// The time without any new task of a service that serves, after which a newer commit takes over.
@@ -63,11 +64,6 @@ public enum FollowLimits {
     public static let variableBytes = 64 << 10
     /// The stacks with variables among those of one deployer, whose pattern covers any number of names.
     public static let stacksWithVariables = 200
-
-    /// `first`, doubled for each failure after the first one, and at most `longest`.
-    static func backoff(_ first: Duration, failures: Int, longest: Duration) -> Duration {
-        min(first * (1 << min(max(failures - 1, 0), 20)), longest)
-    }
 }
 
 extension String {

@@ -81,7 +81,7 @@ struct Polls: Sendable {
             let isRequested = requests.contains { entry.served[$0] != $1 }
             var pause = members.map { $0.repository?.interval ?? usual }.min() ?? usual
             if entry.failures > 0 {
-                pause = FollowLimits.backoff(FollowLimits.pollRetry, failures: entry.failures, longest: pause)
+                pause = Backoff(first: FollowLimits.pollRetry, ceiling: pause).pause(after: entry.failures)
             }
             // An end in the future means that the clock was set back.
             let time =

@@ -92,9 +92,7 @@ extension StackSource {
         if [.commitFailed, .interrupted].contains(cause) { forgetDigest() }
         if wasWhole, cause != .interrupted { returnRevision = nil }
         if mayRetry, run.runs < FollowLimits.runsPerCommit {
-            let pause = FollowLimits.backoff(
-                FollowLimits.runRetry, failures: Int(run.runs), longest: FollowLimits.longestRunRetry)
-            run.retryAt = now + pause
+            run.retryAt = now + FollowLimits.runBackoff.pause(after: Int(run.runs))
         } else if let returnRevision, returnRevision > 0 {
             message +=
                 "\nThe stack may be deployed in part: `swarmctl stack rollback --to \(returnRevision) STACK` undoes that."

@@ -53,6 +53,5 @@ public enum MemberLimits {
     static let bytesKeptBehindSnapshot: UInt64 = 32 << 20
     /// Initial backoff after a failed snapshot write; doubles with each further failure.
     static let failedSnapshotBackoff = Duration.seconds(30)
-    /// Maximum number of doublings, which caps the backoff at 16 minutes.
-    static let failedSnapshotShifts = 5
+    static let longestSnapshotBackoff = Duration.seconds(960)
 }

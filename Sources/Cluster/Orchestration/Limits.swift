@@ -1,3 +1,5 @@
+import Primitives
+
 public enum OrchestrationLimits {
     /// How long a failed move stays at least, so that the command that follows it can tell why.
     static let faultNoticeTime = Duration.seconds(5)
@@ -52,7 +54,7 @@ public enum OrchestrationLimits {
     /// Failures of one slot, within `failureWindow` of running time, after which each further one doubles the restart
     /// delay.
     public static let failuresBeforeBackoff = 3
-    /// Maximum number of doublings; enough to get from `backoffBase` past `backoffCeiling`.
+    /// The doublings that lead from `backoffBase` past `backoffCeiling`.
     public static let backoffDoublings = 6
     /// Maximum estimated size of a task spec, so that three tasks fit in one transaction.
     public static let taskSpecBytes = 256 << 10
@@ -192,9 +194,7 @@ public enum OrchestrationLimits {
     /// Consecutive runs with all transactions refused after which a loop backs off. The backoff doubles with each
     /// further one.
     static let refusedRunsBeforeBackoff = 3
-    static let refusedLoopBackoff = Duration.milliseconds(100)
-    /// Maximum number of doublings, which caps the backoff at 6.4 s.
-    static let refusedLoopShifts = 6
+    static let refusedLoopBackoff = Backoff(first: .milliseconds(100), ceiling: .milliseconds(6400))
     /// A leader's wall clock has jumped if it gains or loses more than this between two runs of the loops.
     static let clockJump = Duration.seconds(1)
     /// Maximum nodes named in an error message; the others are only counted.

@@ -221,8 +221,7 @@ public struct LoopSchedule: Sendable {
         let excess = entries[index].hopelessRuns - OrchestrationLimits.refusedRunsBeforeBackoff
         if excess >= 0 {
             entries[index].pending = nil
-            let shift = min(excess, OrchestrationLimits.refusedLoopShifts)
-            entries[index].restsUntil = instant + OrchestrationLimits.refusedLoopBackoff * (1 << shift)
+            entries[index].restsUntil = instant + OrchestrationLimits.refusedLoopBackoff.pause(after: excess + 1)
         }
         return entries[index].refusals
     }

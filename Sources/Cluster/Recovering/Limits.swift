@@ -1,3 +1,5 @@
+import Primitives
+
 enum RecoveryLimits {
     /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
     static let suspiciousShrinkFactor: UInt64 = 2
@@ -11,7 +13,6 @@ enum RecoveryLimits {
     static let findingBytes = 400
     /// How long a node may take to report a restored volume.
     static let reportTimeout = Duration.seconds(60)
-    /// The pause after a failed download doubles from the first to the longest.
-    static let firstRetry = Duration.seconds(15)
-    static let longestRetry = Duration.seconds(3600)
+    /// The pauses after failed downloads.
+    static let retry = Backoff(first: .seconds(15), ceiling: .seconds(3600))
 }

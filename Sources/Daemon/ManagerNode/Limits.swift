@@ -1,5 +1,6 @@
 import Consensus
 import ManagerCore
+import Primitives
 
 public enum ManagerLimits {
     /// How long the shutdown of a manager that the majority needs waits for the successors of its stopped tasks.
@@ -89,7 +90,6 @@ public enum ManagerLimits {
     static let imageUsers = 5
     /// Interval between attempts to contact a manager named at startup, and between checks for moved managers.
     static let introductionPeriod = Duration.seconds(1)
-    /// Initial and maximum backoff for reconnecting to a peer; it doubles until the peer accepts the link.
-    static let peerBackoff = Duration.milliseconds(100)
-    static let longestPeerBackoff = Duration.seconds(1)
+    /// The pauses before reconnecting to a peer. They grow until the peer accepts the link.
+    static let peerBackoff = Backoff(first: .milliseconds(100), ceiling: .seconds(1))
 }

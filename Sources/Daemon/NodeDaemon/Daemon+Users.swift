@@ -4,10 +4,10 @@ import EngineAPI
 import ManagerNode
 
 extension Daemon {
-    func admitUsers(to api: inout EngineAPI) -> UserListeners {
-        api.admitUsers(
-            port: settings.usersPort, loginSocket: AccessJSON.LoginRequest.socket(besideRunFolder: settings.run),
-            logger: log, applied: { [self] in runtime?.manager?.tables },
+    func userListeners(of api: EngineAPI) -> UserListeners {
+        UserListeners(
+            api: api, port: settings.usersPort,
+            loginSocket: AccessJSON.LoginRequest.socket(besideRunFolder: settings.run), logger: log,
             place: { [self, settings] in
                 guard let membership = runtime?.membership,
                     let host = settings.usersHost ?? (try? HostPort.split(membership.listenAddress))?.host

@@ -82,14 +82,19 @@ public actor Daemon {
         // Must come after `resume()`, when the tasks that run here are known.
         let collector = DiskCollector(machine: machine, settings: settings, log: log)
         try await machine.images.begin(.init(collector: collector) { [self] in await imageNeeds(of: $0) })
-        var api = EngineAPI(
+        let readings = MetricsAdapter(daemon: self, node: machine, state: settings.state)
+        let curves = CurveRecorder(containers: machine.allContainers, metrics: readings)
+        let api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
             containers: machine.allContainers, files: machine.containerFiles, networks: machine.networks,
             remote: RemoteContainers(daemon: self, own: machine.allContainers), builds: machine.builds,
-            metrics: MetricsAdapter(daemon: self, node: machine, state: settings.state),
+            metrics: readings,
             registry: RegistryAdapter(images: machine.images), clusterVolumes: ClusterVolumeAdapter(daemon: self),
             backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
-            notifications: NotificationSender(),
+            notifications: NotificationSender(), imageChecks: imageChecker,
+            tryDNSProvider: { try await $0.tryDNSProvider() },
+            doorRival: { [machine] in await machine.doorRival(at: $0) },
+            appliedTables: { [self] in runtime?.manager?.tables }, curves: curves,
             buildKit: { api in
                 BuildKitServer(
                     builds: machine.builds, images: machine.images, networks: machine.networks,
@@ -112,11 +117,8 @@ public actor Daemon {
                     + tables.warningsOfPlacement(updating: existing, to: spec)
                     + tables.warningsOfMajority(updating: existing, to: spec)
             })
-        api.imageChecks = imageChecker
-        api.tryDNSProvider = { try await $0.tryDNSProvider() }
-        api.doorRival = { [machine] in await machine.doorRival(at: $0) }
         let saver = stateSaver
-        let users = admitUsers(to: &api)
+        let users = userListeners(of: api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewMounts(ofSocket: socket.path)
             ServiceNotice.ready()
@@ -136,7 +138,7 @@ public actor Daemon {
                 group.addTask { try await forViewers.run() }
                 if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }
                 group.addTask { [self] in await followAddress() }
-                group.addTask { [api] in try await api.curves.run() }
+                group.addTask { try await curves.run() }
                 group.addTask { try await collector.run() }
                 group.addTask { try await saver.run() }
                 group.addTask { [self, api] in try await runManagerDuties(api) }

@@ -12,9 +12,11 @@ import Recovering
 /// The leader's work that is no control loop, because it waits for restic or belongs in the audit log.
 /// Each method runs until it is cancelled.
 struct LeaderChores: Sendable {
-    private static let recoveryInterval = Duration.milliseconds(500)
-    private static let checkInterval = Duration.seconds(60)
-    private static let collectionInterval = Duration.seconds(30)
+    private static let recovery = LeaderDuty(interval: .milliseconds(500), consequence: "the recovery is delayed")
+    private static let checks = LeaderDuty(
+        interval: .seconds(60), consequence: "a repository is checked again, as the result is not stored")
+    private static let collection = LeaderDuty(
+        interval: .seconds(30), consequence: "replaced secrets and configs are not removed yet")
     /// Keeps the transaction small. The rest follows in later passes.
     private static let payloadsPerCollection = 100
 
@@ -30,14 +32,10 @@ struct LeaderChores: Sendable {
 
     /// The shell of ``RecoveryMachine``. It ends once all data is back.
     func recover() async {
-        var machine = RecoveryMachine()
-        while manager.roster.cluster == nil || !manager.tables.lostData.isEmpty {
-            await logging("the recovery is delayed") {
-                while manager.isLeader, try await advance(&machine) {}
-            }
-            if !manager.isLeader { machine = RecoveryMachine() }
-            do { try await PollTimer.wait(Self.recoveryInterval) } catch { return }
-        }
+        await Self.recovery.run(
+            on: manager, log: log, from: RecoveryMachine(),
+            while: { manager.roster.cluster == nil || !manager.tables.lostData.isEmpty },
+            step: { try await advance(&$0) })
     }
 
     /// - Returns: whether there was something to do.
@@ -58,8 +56,8 @@ struct LeaderChores: Sendable {
     }
 
     func checkRepositories() async {
-        await asLeader(every: Self.checkInterval, "a repository is checked again, as the result is not stored") {
-            guard let due = manager.tables.repositoryToCheck(at: Clock.wallTime) else { return }
+        await Self.checks.run(on: manager, log: log, from: ()) { _ in
+            guard let due = manager.tables.repositoryToCheck(at: Clock.wallTime) else { return false }
             let finding: RepositoryFinding
             do {
                 let damage = try await backups.check(due, round: due.check?.passes ?? 0)
@@ -67,24 +65,15 @@ struct LeaderChores: Sendable {
             } catch { finding = .failed("\(error)") }
             try Task.checkCancellation()
             try await api.write { $0.changes(noting: finding, of: due.name, at: Clock.wallTime) }
+            return false
         }
     }
 
     func collectPayloads() async {
-        await asLeader(every: Self.collectionInterval, "replaced secrets and configs are not removed yet") {
-            if manager.tables.removalsOfReplacedPayloads.isEmpty { return }
+        await Self.collection.run(on: manager, log: log, from: ()) { _ in
+            if manager.tables.removalsOfReplacedPayloads.isEmpty { return false }
             try await api.write { Array($0.removalsOfReplacedPayloads.prefix(Self.payloadsPerCollection)) }
+            return false
         }
-    }
-
-    private func asLeader(every interval: Duration, _ consequence: String, _ pass: () async throws -> Void) async {
-        while true {
-            do { try await PollTimer.wait(interval) } catch { return }
-            if manager.isLeader { await logging(consequence, pass) }
-        }
-    }
-
-    private func logging(_ consequence: String, _ work: () async throws -> Void) async {
-        do { try await work() } catch { if !Task.isCancelled { log.warning("\(consequence): \(error)") } }
     }
 }

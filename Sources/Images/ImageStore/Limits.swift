@@ -1,3 +1,5 @@
+import Primitives
+
 /// The limits of this module. Each name includes its unit.
 enum ImageStoreLimits {
     /// A repository name, registry included (distribution spec, as Docker's reference grammar).
@@ -77,8 +79,7 @@ enum ImageStoreLimits {
     /// How long a task waits in all for a rate limit to end, and its first and longest pause unless the registry asks
     /// for more.
     static let rateLimitPatience = Duration.seconds(600)
-    static let firstRateLimitPause = Duration.seconds(5)
-    static let longestRateLimitPause = Duration.seconds(60)
+    static let rateLimitBackoff = Backoff(first: .seconds(5), ceiling: .seconds(60))
     /// Memory for manifests that registries have sent, and their number.
     static let recentManifestBytes = 2 << 20
     static let recentManifests = 512

@@ -3,12 +3,11 @@ public import Primitives
 
 /// The pauses of a task whose registry limits requests.
 struct RateLimitPauses {
-    private var backoff = ImageStoreLimits.firstRateLimitPause
+    private var backoff = ImageStoreLimits.rateLimitBackoff
 
     /// Nil if the pause would end after the task's patience.
     mutating func next(asked: Duration?, waited: Duration) -> Duration? {
-        let pause = max(asked ?? .zero, backoff)
-        backoff = min(backoff * 2, ImageStoreLimits.longestRateLimitPause)
+        let pause = max(asked ?? .zero, backoff.next())
         return waited + pause <= ImageStoreLimits.rateLimitPatience ? pause : nil
     }
 }

@@ -14,9 +14,8 @@ struct RetryPolicy: Sendable {
 
     /// Exponential backoff, with jitter so that the nodes of a cluster do not retry simultaneously.
     func delay(after attempt: Int) -> Duration {
-        let factor = 1 << min(attempt, 20)
-        let delay = min(firstDelay * factor, .milliseconds(ImageStoreLimits.maximumRetryDelayMilliseconds))
-        return delay * Double.random(in: 0.75...1.25)
+        let ceiling = Duration.milliseconds(ImageStoreLimits.maximumRetryDelayMilliseconds)
+        return Backoff(first: firstDelay, ceiling: ceiling).pause(after: attempt + 1) * Double.random(in: 0.75...1.25)
     }
 
     /// The backoff, but at least the delay that the registry asks for; nil if that is too long.

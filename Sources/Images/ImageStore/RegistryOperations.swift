@@ -47,16 +47,8 @@ extension RegistryClient {
     static func answer<Value: Sendable>(
         of target: Target, within patience: Duration, _ requests: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {
-        try await withThrowingTaskGroup(of: Value.self) { group in
-            group.addTask { try await requests() }
-            group.addTask {
-                try await Clock.sleep(for: patience)
-                throw Failure(
-                    .unavailable, "\(target.mirror?.url ?? target.registry) has not answered within \(patience)")
-            }
-            defer { group.cancelAll() }
-            guard let value = try await group.next() else { throw CancellationError() }
-            return value
+        try await withTimeout(patience, requests) {
+            throw Failure(.unavailable, "\(target.mirror?.url ?? target.registry) has not answered within \(patience)")
         }
     }
 

@@ -1,3 +1,5 @@
+import Primitives
+
 /// Limits, sizes and timers of the overlay protocol.
 public enum OverlayLimits {
     // MARK: Sizes on the wire
@@ -54,9 +56,8 @@ public enum OverlayLimits {
 
     // MARK: Handshakes
 
-    /// Wait before the second attempt; doubled for each further one.
-    static let firstRetryTime: Duration = .milliseconds(250)
-    static let greatestRetryTime: Duration = .seconds(5)
+    /// The waits between attempts.
+    static let retry = Backoff(first: .milliseconds(250), ceiling: .seconds(5))
     /// Retries stop after this time unless frames are queued.
     static let attemptTime: Duration = .seconds(90)
     /// The first handshake with a new peer is randomly delayed by up to this time, so that a starting cluster does not
@@ -109,9 +110,8 @@ public enum OverlayLimits {
 
     /// Interval of the checks that hold a route. Routers keep an idle UDP mapping for 30 s or longer.
     static let holdInterval: Duration = .seconds(10)
-    /// Wait after the first two unanswered rounds of checks; doubled for further ones, up to 4 s.
-    static let checkRetryTime: Duration = .milliseconds(250)
-    static let checkRetryDoublings = 4
+    /// The waits between unanswered rounds of checks. They grow from the third round on.
+    static let checkRetry = Backoff(first: .milliseconds(250), ceiling: .seconds(4))
     /// A later answer to a check is ignored.
     static let checkTimeout: Duration = .seconds(3)
     /// Time that the current route has to answer before worse ones are checked.

@@ -213,8 +213,7 @@ extension OverlayInstance {
 
     /// Exponential backoff up to a limit, with ±25 % jitter so that two nodes do not stay in step.
     static func retryDelay(attempt: Int, using random: inout some RandomNumberGenerator) -> Duration {
-        let doublings = min(max(attempt - 1, 0), 16)
-        let base = min(OverlayLimits.firstRetryTime * (1 << doublings), OverlayLimits.greatestRetryTime)
+        let base = OverlayLimits.retry.pause(after: attempt)
         let percent = 75 + Int64(random.next(upperBound: UInt64(51)))
         return .nanoseconds(base.wholeNanoseconds / 100 * percent)
     }

@@ -53,8 +53,7 @@ struct RouteSearch: Sendable {
     mutating func abandon() { (widensAt, isAskedToHold, pending) = (nil, false, []) }
 
     mutating func beginRound(at now: Instant) {
-        let doublings = min(max(unansweredRounds - 1, 0), OverlayLimits.checkRetryDoublings)
-        nextRoundAt = now + OverlayLimits.checkRetryTime * (1 << doublings)
+        nextRoundAt = now + OverlayLimits.checkRetry.pause(after: unansweredRounds)
         unansweredRounds += 1
         pending.removeAll { now >= $0.sentAt + OverlayLimits.checkTimeout }
     }

@@ -1,13 +1,13 @@
 import Glibc
 package import LinuxSystem
+import Primitives
 
 /// What the network process and the front door's processes share. They run `swarmd`'s executable, and outlive it.
 package enum KeptProcess {
     /// How many timeouts a busy process gets before it is replaced. A starting `swarmd` waits meanwhile.
     static let attemptsWhileBusy = 12
     /// Restart backoff. The first restart is immediate, and further delays double up to the maximum.
-    static let firstPauseMilliseconds: Int64 = 50
-    static let greatestPauseMilliseconds: Int64 = 5_000
+    static let restartBackoff = Backoff(first: .milliseconds(50), ceiling: .seconds(5))
     /// A process that has run this long resets the backoff.
     static let steadySeconds: Int64 = 10
     /// CPU weight against the 1,024 of all containers together. It is high because their packets wait for this process.

@@ -1,3 +1,5 @@
+public import Primitives
+
 public enum AgentLimits {
     /// How long a reachable task keeps running after its removal from DNS and load balancing, in seconds.
     public static let drainSeconds = 2
@@ -69,4 +71,10 @@ public enum AgentLimits {
     /// Initial backoff after applying the managers' network view failed; doubles with each failure.
     public static let networkRetryPause = Duration.milliseconds(250)
     public static let networkRetryCeiling = Duration.seconds(30)
+}
+
+extension Backoff {
+    /// For a container that could not be stopped or removed.
+    public static let ofContainer = Backoff(
+        first: .seconds(AgentLimits.retrySeconds), ceiling: .seconds(AgentLimits.retryCeilingSeconds))
 }

@@ -113,15 +113,7 @@ public final class Container: Sendable {
 
     /// Like ``wait()``, but returns nil if the container still runs after `duration`.
     public func wait(upTo duration: Duration) async throws -> ExitRecord? {
-        try await withThrowingTaskGroup(of: ExitRecord?.self) { group in
-            group.addTask { try await self.wait() }
-            group.addTask {
-                try await Clock.sleep(for: duration)
-                return nil
-            }
-            defer { group.cancelAll() }
-            return try await group.next() ?? nil
-        }
+        try await withTimeout(duration, { () -> ExitRecord? in try await self.wait() }, otherwise: { nil })
     }
 
     /// Sends a signal to the container's first process. A pid 1 ignores signals that it has no handler for, except

@@ -1,12 +1,11 @@
 import NIOCore
+import Primitives
 
 enum ForwardingLimits {
     static let connectTimeout = TimeAmount.seconds(10)
     /// Reconnect if a collector accepts nothing for this long.
     static let sendTimeout = Duration.seconds(30)
-    /// Initial retry backoff; doubles with each failure.
-    static let firstPause = Duration.milliseconds(500)
-    static let greatestPause = Duration.seconds(30)
+    static let retry = Backoff(first: .milliseconds(500), ceiling: .seconds(30))
     /// How often the sent position is saved. If the daemon is killed, lines after it are sent again.
     static let markPeriod = Duration.seconds(1)
     /// When a container is removed, its remaining lines are dropped once the collector has accepted none for this long.

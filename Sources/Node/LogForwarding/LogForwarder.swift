@@ -67,7 +67,7 @@ struct LogForwarder: Sendable {
 
     /// Retries until the messages are sent; returns false if cancelled.
     private func deliver(_ messages: [[UInt8]], _ connection: inout (any CollectorConnection)?) async -> Bool {
-        var pause = ForwardingLimits.firstPause
+        var backoff = ForwardingLimits.retry
         var isSaid = false
         while !Task.isCancelled {
             do {
@@ -83,8 +83,7 @@ struct LogForwarder: Sendable {
                 connection = nil
                 if !isSaid { log.warning("lines of container \(source.containerName) wait for \(name): \(error)") }
                 isSaid = true
-                try? await Clock.sleep(for: pause)
-                pause = min(pause * 2, ForwardingLimits.greatestPause)
+                try? await Clock.sleep(for: backoff.next())
             }
         }
         return false

@@ -1,3 +1,5 @@
+import Primitives
+
 enum WorkerLimits {
     /// How long a shutdown waits for tasks to be replaced, and how often it asks the leader.
     static let handoverTimeout = Duration.seconds(180)
@@ -56,9 +58,8 @@ enum WorkerLimits {
     static let unpausePollInterval = Duration.seconds(1)
     /// Interval between reads of the node's resolv.conf, for each container in the host's network.
     static let resolverPollInterval = Duration.seconds(5)
-    /// The initial and the maximum polling interval while a task that has to stop still has requests of the front door.
-    static let firstRequestPollInterval = Duration.milliseconds(10)
-    static let maxRequestPollInterval = Duration.milliseconds(250)
+    /// The polling intervals while a task that has to stop still has requests of the front door.
+    static let requestPolls = Backoff(first: .milliseconds(10), ceiling: .milliseconds(250))
     /// Timeout of a post_start hook; its task cannot be stopped until the hook has exited.
     static let startHookTime = Duration.seconds(300)
     /// Timeout of a pre_start step, and the interval at which its task is checked for being wanted meanwhile.

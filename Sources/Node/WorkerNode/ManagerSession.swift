@@ -176,16 +176,11 @@ public struct ManagerSession: Sendable {
     private func unlessSilent(
         _ silence: SharedManagerTimeout, _ address: String, _ session: @escaping @Sendable () async throws -> Void
     ) async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await session() }
-            group.addTask { [worker] in
-                while await !silence.isTooLong(heartbeatPeriod: worker.heartbeatPeriod) {
-                    try await PollTimer.wait(silence.safeTime ?? WorkerLimits.silenceCheck)
-                }
-                throw Failure(.unavailable, "the manager at \(address) does not answer")
+        try await withWatchdog(session) { [worker] in
+            while await !silence.isTooLong(heartbeatPeriod: worker.heartbeatPeriod) {
+                try await PollTimer.wait(silence.safeTime ?? WorkerLimits.silenceCheck)
             }
-            defer { group.cancelAll() }
-            try await group.next()
+            throw Failure(.unavailable, "the manager at \(address) does not answer")
         }
     }
 }

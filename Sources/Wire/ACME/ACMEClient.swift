@@ -154,18 +154,17 @@ public final class ACMEClient {
         -> Value
     {
         let deadline = Clock.now + ACMELimits.decision
-        var pause = ACMELimits.firstPoll
+        var backoff = ACMELimits.polls
         while true {
             let answer = try await post(url, nil, subject)
             let value: Value = try decode(answer, subject)
             if isDone(value) { return value }
-            let delay = max(pause, answer.retryAfter ?? .zero)
+            let delay = max(backoff.next(), answer.retryAfter ?? .zero)
             guard Clock.now + delay < deadline else {
                 let problem = ACMEProblem(detail: "it has not decided yet")
                 throw ACMERefusal(subject: subject, status: answer.status, problem: problem, retryAfter: delay)
             }
             try await sleep(delay)
-            pause = min(pause * 2, ACMELimits.longestPoll)
         }
     }
 

@@ -1,3 +1,5 @@
+import Primitives
+
 enum ACMELimits {
     /// One request to the authority, including its answer's body.
     static let request = Duration.seconds(30)
@@ -13,9 +15,8 @@ enum ACMELimits {
     static let transientDelays: [Duration] = [.seconds(1), .seconds(2), .seconds(4), .seconds(8)]
     /// A longer `Retry-After` ends the attempt, so that other hosts get their turn.
     static let longestTransientDelay = Duration.seconds(30)
-    /// The first delay between two looks at an authorization or order. It doubles.
-    static let firstPoll = Duration.milliseconds(250)
-    static let longestPoll = Duration.seconds(5)
+    /// The delays between looks at an authorization or order.
+    static let polls = Backoff(first: .milliseconds(250), ceiling: .seconds(5))
     /// The wait for the authority to validate a challenge, or to issue.
     static let decision = Duration.seconds(180)
 

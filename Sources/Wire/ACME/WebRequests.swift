@@ -9,17 +9,8 @@ import Primitives
 func limited<Value: Sendable>(to limit: Duration, _ body: @escaping @Sendable () async throws -> Value) async throws
     -> Value
 {
-    try await withThrowingTaskGroup(of: Value?.self) { group in
-        group.addTask { try await body() }
-        group.addTask {
-            try await Clock.sleep(for: limit)
-            return nil
-        }
-        defer { group.cancelAll() }
-        guard let value = try await group.next() ?? nil else {
-            throw Failure(.deadlineExceeded, "no answer within \(limit.components.seconds) s")
-        }
-        return value
+    try await withTimeout(limit, body) {
+        throw Failure(.deadlineExceeded, "no answer within \(limit.components.seconds) s")
     }
 }
 

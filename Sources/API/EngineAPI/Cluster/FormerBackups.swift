@@ -78,15 +78,11 @@ struct FormerBackups {
 
     private static func backups(in repository: BackupRepository, _ port: any BackupPort) async throws -> [StoredBackup]
     {
-        try await withThrowingTaskGroup(of: [StoredBackup].self) { group in
-            group.addTask { try await port.backups(in: repository) }
-            group.addTask {
-                let limit = BackupRequestLimits.searchTimeout
-                try await Clock.sleep(for: limit)
-                throw Failure(.deadlineExceeded, "\(repository.name) has not answered within \(limit.inWords)")
-            }
-            defer { group.cancelAll() }
-            return try await group.next() ?? []
+        let limit = BackupRequestLimits.searchTimeout
+        return try await withTimeout(limit) {
+            try await port.backups(in: repository)
+        } otherwise: {
+            throw Failure(.deadlineExceeded, "\(repository.name) has not answered within \(limit.inWords)")
         }
     }
 }

@@ -48,13 +48,7 @@ extension EngineAPI {
     private static let needsTimeout = Duration.seconds(3)
 
     static func askingBriefly(_ ask: @escaping @Sendable () async throws -> Set<String>) async throws -> Set<String> {
-        let question = Task { try await ask() }
-        let timer = Task {
-            try await Clock.sleep(for: needsTimeout)
-            question.cancel()
-        }
-        defer { timer.cancel() }
-        return try await question.value
+        try await withTimeout(needsTimeout, ask) { throw Failure(.unavailable, "the managers do not answer") }
     }
 
     private func containerUsage(of all: [ContainerDetails], for client: RequestTarget) async -> [Docker

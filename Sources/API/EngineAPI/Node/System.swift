@@ -143,18 +143,13 @@ extension EngineAPI {
 
     /// Reads the cluster state with a short timeout, for requests that must not hang while the managers have no leader.
     func tablesWithTimeout() async throws -> ClusterTables {
-        try await withThrowingTaskGroup(of: ClusterTables.self) { group in
-            group.addTask { [cluster] in try await cluster.tables() }
-            group.addTask {
-                try await Clock.sleep(for: EngineLimits.infoWait)
-                throw Failure(
-                    .unavailable,
-                    "the managers do not answer yet: they are electing a leader, or this node does not reach a majority "
-                        + "of them. If that lasts, start the missing managers or restore the network to them")
-            }
-            defer { group.cancelAll() }
-            guard let tables = try await group.next() else { throw CancellationError() }
-            return tables
+        try await withTimeout(EngineLimits.infoWait) { [cluster] in
+            try await cluster.tables()
+        } otherwise: {
+            throw Failure(
+                .unavailable,
+                "the managers do not answer yet: they are electing a leader, or this node does not reach a majority "
+                    + "of them. If that lasts, start the missing managers or restore the network to them")
         }
     }
 }

@@ -47,7 +47,8 @@ public actor UserListeners {
     private var pass: Task<Void, Never>?
     private var hasEnded = false
 
-    fileprivate init(
+    /// - Parameter port: for TLS; nil turns it off.
+    public init(
         api: EngineAPI, port: UInt16?, loginSocket: String, logger: Logger, place: @escaping @Sendable () -> Place?
     ) {
         self.api = api
@@ -55,6 +56,7 @@ public actor UserListeners {
         self.place = place
         self.logger = logger
         logins = LoginSocket(api: api, path: loginSocket, logger: logger)
+        api.users.listeners = self
     }
 
     /// Runs until the task is cancelled.
@@ -150,21 +152,6 @@ public actor UserListeners {
 }
 
 extension EngineAPI {
-    /// Lets users call this API and its later copies. Call it after all other settings, and run the result.
-    ///
-    /// - Parameters:
-    ///   - port: for TLS; nil turns it off.
-    ///   - applied: the state that this node has applied, without waiting; nil unless it is a manager.
-    public mutating func admitUsers(
-        port: UInt16?, loginSocket: String, logger: Logger, applied: @escaping @Sendable () -> ClusterTables?,
-        place: @escaping @Sendable () -> UserListeners.Place?
-    ) -> UserListeners {
-        users = UserGate(applied: applied) { [cluster] in cluster.now() }
-        let listeners = UserListeners(api: self, port: port, loginSocket: loginSocket, logger: logger, place: place)
-        users.listeners = listeners
-        return listeners
-    }
-
     var userListeners: UserListeners? { users.listeners }
 
     /// A copy for a user's connections, which end with the grant.

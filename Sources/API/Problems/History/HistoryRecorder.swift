@@ -108,14 +108,10 @@ package final class HistoryRecorder: Sendable {
         guard let (task, attempts) = unread.withLock({ $0.removeValue(forKey: id) }) else { return entry }
         var entry = entry
         do {
-            entry.log = try await withThrowingTaskGroup(of: [String].self) { group in
-                group.addTask { [self] in try await lastLines(task) }
-                group.addTask {
-                    try await Clock.sleep(for: Self.logTimeout)
-                    throw Failure(.deadlineExceeded, "its node did not answer")
-                }
-                defer { group.cancelAll() }
-                return try await group.next() ?? []
+            entry.log = try await withTimeout(Self.logTimeout) { [self] in
+                try await lastLines(task)
+            } otherwise: {
+                throw Failure(.deadlineExceeded, "its node did not answer")
             }
         } catch {
             entry.log = ["(the log could not be read: \(error))"]

@@ -63,7 +63,8 @@ struct DeliverySchedule: Sendable {
             receipts.append(
                 DeliveryReceipt(receiver: receiver, finding: event.map { .delivered(event: $0) } ?? .pinged))
         case .failed(let reason, let retryAfter, _, _):
-            var backoff = min(interval * (1 << min(lane.failures, 16)), NotificationLimits.longestBackoff)
+            var backoff = Backoff(first: interval, ceiling: NotificationLimits.longestBackoff)
+                .pause(after: lane.failures + 1)
             if receiver.isPinged { backoff = min(backoff, receiver.target.pingInterval) }
             let longest =
                 receiver.target.format == .discord

@@ -53,15 +53,6 @@ package final class Announcement<Value: Sendable>: Sendable {
 
     /// - Throws: ``Failure`` `unavailable` with the message `problem` on timeout.
     package func value(within limit: Duration, orSay problem: String) async throws -> Value {
-        try await withThrowingTaskGroup(of: Value.self) { group in
-            group.addTask { try await self.value() }
-            group.addTask {
-                try await Clock.sleep(for: limit)
-                throw Failure(.unavailable, problem)
-            }
-            defer { group.cancelAll() }
-            guard let value = try await group.next() else { throw CancellationError() }
-            return value
-        }
+        try await withTimeout(limit, { try await self.value() }, otherwise: { throw Failure(.unavailable, problem) })
     }
 }

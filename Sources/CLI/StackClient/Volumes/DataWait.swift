@@ -1,6 +1,7 @@
 import ClusterModel
 import Deploying
 package import DockerSchema
+import LinuxSystem
 package import SwarmClient
 
 /// Ends a command's wait for tasks that need a user's choice of their data.
@@ -92,18 +93,11 @@ extension EngineClient {
     private func backups(of volumes: [String]) async -> Docker.VolumeBackupList {
         let late = Docker.VolumeBackupList(
             Backups: [], Warnings: ["a repository is slow; `swarmctl volume ls --backups` waits for it"])
-        return await withTaskGroup(of: Docker.VolumeBackupList.self) { group in
-            group.addTask {
-                do {
-                    return try await get(["swarm", "backups"], try EngineClient.filters(volumes.map { ("name", $0) }))
-                } catch { return Docker.VolumeBackupList(Backups: [], Warnings: ["\(error)"]) }
-            }
-            group.addTask {
-                try? await Task.sleep(for: .seconds(CommandLimits.offeredBackupsSeconds))
-                return late
-            }
-            defer { group.cancelAll() }
-            return await group.next() ?? late
-        }
+        do {
+            let filters = try EngineClient.filters(volumes.map { ("name", $0) })
+            return try await withTimeout(
+                .seconds(CommandLimits.offeredBackupsSeconds), { try await get(["swarm", "backups"], filters) },
+                otherwise: { late })
+        } catch { return Docker.VolumeBackupList(Backups: [], Warnings: ["\(error)"]) }
     }
 }

@@ -3,6 +3,7 @@ import ByteStreams
 package import ClusterModel
 import DockerSchema
 import Glibc
+import LinuxSystem
 import NIOCore
 import NIOHTTP1
 import Primitives
@@ -93,19 +94,13 @@ extension EngineClient {
     }
 
     private func lastLines(of task: Docker.Task) async -> [String] {
-        await withTaskGroup(of: [String].self) { group in
-            let isRaw = task.Spec.ContainerSpec?.TTY == true
-            group.addTask {
-                (try? await lastLines(["tasks", task.ID], CommandLimits.searchedFailureLines, isRaw: isRaw)) ?? []
-            }
-            // Give up after a timeout: the task's node may hang, and that would delay a rollback.
-            group.addTask {
-                try? await Task.sleep(for: .seconds(CommandLimits.nodeAnswerSeconds))
-                return []
-            }
-            defer { group.cancelAll() }
-            return await group.next() ?? []
-        }
+        let isRaw = task.Spec.ContainerSpec?.TTY == true
+        // The task's node may hang, and that would delay a rollback.
+        let lines: [String]? = try? await withTimeout(
+            .seconds(CommandLimits.nodeAnswerSeconds),
+            { try await lastLines(["tasks", task.ID], CommandLimits.searchedFailureLines, isRaw: isRaw) },
+            otherwise: { [] })
+        return lines ?? []
     }
 }
 

@@ -9,8 +9,8 @@ public struct SnapshotPace: Sendable {
     private let growth: Int
     /// Entries kept below a snapshot's index for slow followers.
     private let entriesKept: UInt64
-    private var failures = 0
-    private var restsUntil = Instant(nanoseconds: 0)
+    private var backoff = Backoff(
+        first: MemberLimits.failedSnapshotBackoff, ceiling: MemberLimits.longestSnapshotBackoff)
 
     /// By default the log may grow to twice the last snapshot's size before a new snapshot is taken, so snapshots write
     /// at most half as much as the log. Above ``MemberLimits/logBytesBetweenSnapshots`` this costs more memory than it
@@ -43,15 +43,10 @@ public struct SnapshotPace: Sendable {
         return min(entriesKept, MemberLimits.bytesKeptBehindSnapshot / mean)
     }
 
-    func allows(_ now: Instant) -> Bool { restsUntil <= now }
+    func allows(_ now: Instant) -> Bool { backoff.retryAt ?? now <= now }
 
-    mutating func onSuccess() { failures = 0 }
+    mutating func onSuccess() { backoff.reset() }
 
     /// - Returns: the backoff before the next attempt.
-    mutating func onFailure(_ now: Instant) -> Duration {
-        let rest = MemberLimits.failedSnapshotBackoff * (1 << min(failures, MemberLimits.failedSnapshotShifts))
-        failures += 1
-        restsUntil = now + rest
-        return rest
-    }
+    mutating func onFailure(_ now: Instant) -> Duration { backoff.onFailure(now: now) }
 }

@@ -9,14 +9,16 @@ extension HostCertificate {
         if orderDirectory != settings.directoryURL { dropOrder() }
         (settingsDigest, orderDirectory, attemptedAt) = (settings.digest, settings.directoryURL, now)
         attempts += 1
-        retryAt = now + CertificateLimits.firstResume.grown(by: 2, attempts, upTo: CertificateLimits.longestRetry)
+        let backoff = Backoff(first: CertificateLimits.firstResume, ceiling: CertificateLimits.longestRetry)
+        retryAt = now + backoff.pause(after: Int(clamping: attempts))
     }
 
     /// - Parameter retryAfter: how long the authority asked to be left alone.
     public mutating func failAttempt(
         _ reason: String, cause: CertificateCause? = nil, retryAfter: Duration?, at now: Timestamp
     ) {
-        var delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
+        var delay = Backoff(first: CertificateLimits.firstRetry, ceiling: CertificateLimits.longestRetry, factor: 4)
+            .pause(after: Int(clamping: attempts))
         if now < notAfter { delay = min(delay, max((notAfter - now) / 2, CertificateLimits.retryBeforeExpiry)) }
         if attempts.isMultiple(of: CertificateLimits.attemptsPerOrder) { dropOrder() }
         fault = reason
@@ -70,15 +72,7 @@ public struct HostChecks: Hashable, Sendable {
     public mutating func fail(at now: Timestamp) {
         firstFailure = firstFailure ?? now
         failures += 1
-        next = now + CertificateLimits.firstCheck.grown(by: 2, UInt64(failures), upTo: CertificateLimits.longestCheck)
-    }
-}
-
-extension Duration {
-    /// The delay after attempt number `count`, if this is the one after the first.
-    func grown(by factor: Int, _ count: UInt64, upTo limit: Duration) -> Duration {
-        var (delay, rest) = (self, count)
-        while rest > 1, delay < limit { (delay, rest) = (delay * factor, rest - 1) }
-        return min(delay, limit)
+        let backoff = Backoff(first: CertificateLimits.firstCheck, ceiling: CertificateLimits.longestCheck)
+        next = now + backoff.pause(after: failures)
     }
 }

@@ -35,7 +35,8 @@ public struct RenewalInquiries: Sendable {
         var turn = turns[host] ?? Turn()
         turn.urgentAnswers = renewAt < now + CertificateLimits.urgentRenewal ? turn.urgentAnswers + 1 : 0
         let longest = CertificateLimits.longestInquiryInterval
-        let shortest = CertificateLimits.shortestInquiryInterval.grown(by: 4, turn.urgentAnswers, upTo: longest)
+        let shortest = Backoff(first: CertificateLimits.shortestInquiryInterval, ceiling: longest, factor: 4).pause(
+            after: Int(clamping: turn.urgentAnswers))
         turn.next = now + min(max(retryAfter ?? CertificateLimits.inquiryInterval, shortest), longest)
         turns[host] = turn
     }

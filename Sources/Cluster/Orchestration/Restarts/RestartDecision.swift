@@ -17,9 +17,9 @@ enum RestartDecision: Hashable {
         }
         if task.lackedItsData {
             // The program never ran, so the policy does not apply. The successor waits once the node has reported.
-            let repeats = min(max(0, slot.count(where: \.lackedItsData) - 1), OrchestrationLimits.backoffDoublings)
-            let delay = min(OrchestrationLimits.backoffBase * (2 << repeats), OrchestrationLimits.backoffCeiling)
-            self = .restart(notBefore: now + delay)
+            let backoff = Backoff(
+                first: OrchestrationLimits.backoffBase * 2, ceiling: OrchestrationLimits.backoffCeiling)
+            self = .restart(notBefore: now + backoff.pause(after: slot.count(where: \.lackedItsData)))
             return
         }
         guard policy.covers(task), !RestartDecision.isExhausted(after: task, in: slot, policy: policy) else {
@@ -64,7 +64,7 @@ enum RestartDecision: Hashable {
         guard excess > 0 else { return policy.delay }
         let base = max(policy.delay, OrchestrationLimits.backoffBase)
         let ceiling = max(policy.delay, OrchestrationLimits.backoffCeiling)
-        return min(base * (1 << min(excess, OrchestrationLimits.backoffDoublings)), ceiling)
+        return Backoff(first: base, ceiling: ceiling).pause(after: excess + 1)
     }
 
     /// Failures within the window, measured in time during which a task was meant to run. Restart delays do not count,

@@ -49,8 +49,8 @@ public struct RecoveryMachine: Sendable {
     }
 
     private var phase = Phase.idle
-    private var pause = RecoveryLimits.firstRetry
-    private var retryAt: Instant?
+    private var backoff = RecoveryLimits.retry
+    private var retryAt: Instant? { backoff.retryAt }
 
     public init() {}
 
@@ -87,7 +87,7 @@ public struct RecoveryMachine: Sendable {
 
     public mutating func onFailure(_ fault: String, now: Instant) {
         guard case .restoring(let attempt) = phase else { return }
-        (retryAt, pause) = (now + pause, min(pause * 2, RecoveryLimits.longestRetry))
+        backoff.onFailure(now: now)
         phase = .failed(attempt.group, fault: fault.cut(to: RecoveryLimits.findingBytes))
     }
 

@@ -77,16 +77,13 @@ final class LeaderCall: Sendable {
             })
         let hello = LinkHello(lane: .proposals)
         do {
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask { [self] in try await connections.link(to: address, hello, bell, use) }
-                group.addTask { [self] in
-                    while true {
-                        try await Clock.sleep(for: ManagerLimits.proposeTimeout / 20)
-                        expire(at: Clock.now)
-                    }
+            try await withWatchdog { [self] in
+                try await connections.link(to: address, hello, bell, use)
+            } watchdog: { [self] in
+                while true {
+                    try await Clock.sleep(for: ManagerLimits.proposeTimeout / 20)
+                    expire(at: Clock.now)
                 }
-                defer { group.cancelAll() }
-                try await group.next()
             }
         } catch { end("\(error)") }
     }

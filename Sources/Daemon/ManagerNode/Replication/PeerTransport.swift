@@ -159,7 +159,7 @@ final class PeerTransport: Sendable {
                 isWelcome.store(true, ordering: .relaxed)
                 if case .messages = lane { linked.withLock { _ = $0.insert(id) } }
             })
-        var pause = ManagerLimits.peerBackoff
+        var backoff = ManagerLimits.peerBackoff
         while !Task.isCancelled {
             do {
                 defer { if case .messages = lane { linked.withLock { _ = $0.remove(id) } } }
@@ -169,9 +169,8 @@ final class PeerTransport: Sendable {
                 log.debug("the link to \(address) ended: \(error)")
             }
             report(.unreachable(id))
-            let wasWelcome = isWelcome.exchange(false, ordering: .relaxed)
-            pause = wasWelcome ? ManagerLimits.peerBackoff : min(pause * 2, ManagerLimits.longestPeerBackoff)
-            try? await Clock.sleep(for: pause)
+            if isWelcome.exchange(false, ordering: .relaxed) { backoff.reset() }
+            try? await Clock.sleep(for: backoff.next())
         }
     }
 }

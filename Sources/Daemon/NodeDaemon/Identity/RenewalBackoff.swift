@@ -3,7 +3,7 @@ import Primitives
 /// Backoff for certificate renewal. The first attempt is immediate and later ones are increasingly delayed, so that a
 /// wrong clock does not cause a request storm.
 struct RenewalBackoff {
-    private var failures = 0
+    private var backoff = Backoff(first: .seconds(1), ceiling: RenewalBackoff.maximumBackoff)
     private var restsUntil = Instant(nanoseconds: 0)
 
     /// The maximum backoff. Also used if a new certificate is already due for renewal, which can only mean a wrong
@@ -15,13 +15,12 @@ struct RenewalBackoff {
     func allows(_ now: Instant) -> Bool { now >= restsUntil }
 
     mutating func onFailure(_ now: Instant) {
-        let rest = min(.seconds(1 << min(failures, 6)), RenewalBackoff.maximumBackoff)
-        failures += 1
+        let rest = backoff.next()
         restsUntil = now + rest * Double.random(in: 1 - RenewalBackoff.jitter...1 + RenewalBackoff.jitter)
     }
 
     mutating func onSuccess(_ now: Instant, isStillDue: Bool) {
-        failures = 0
+        backoff.reset()
         restsUntil = isStillDue ? now + RenewalBackoff.maximumBackoff : Instant(nanoseconds: 0)
     }
 }

@@ -81,15 +81,10 @@ final class ClusterImages: ImagePeers {
         let request = BlobRequest(digest: blob.description, offset: offset, count: UInt32(count))
         let contact = NodeContact(node: node, address: holder.address, privateAddress: holder.privateAddress)
         // gRPC's own timeout would keep memory on both nodes for its whole length, however soon the call ends.
-        return try await withThrowingTaskGroup(of: ByteBuffer.self) { group in
-            group.addTask { try await Self.read(request, from: contact, through: runtime.connections) }
-            group.addTask {
-                try await Clock.sleep(for: ClusterImageLimits.readTime)
-                throw Failure(.deadlineExceeded, "it has not answered within \(ClusterImageLimits.readTime)")
-            }
-            defer { group.cancelAll() }
-            guard let bytes = try await group.next() else { throw CancellationError() }
-            return bytes
+        return try await withTimeout(ClusterImageLimits.readTime) {
+            try await Self.read(request, from: contact, through: runtime.connections)
+        } otherwise: {
+            throw Failure(.deadlineExceeded, "it has not answered within \(ClusterImageLimits.readTime)")
         }
     }
 

@@ -12,8 +12,8 @@ import Updating
 
 /// Checks and updates images while this manager leads. The shell of ``ImageUpdater``.
 final class ImageUpdateKeeper: Sendable {
-    private static let pollInterval = Duration.seconds(2)
-    private static let retryInterval = Duration.seconds(10)
+    private static let duty = LeaderDuty(
+        interval: .seconds(2), consequence: "the check or update of images is delayed", retryDelay: .seconds(10))
 
     private let manager: Manager
     private let daemon: Daemon
@@ -29,21 +29,16 @@ final class ImageUpdateKeeper: Sendable {
 
     private func poll() async {
         var random = SeededRandom(seed: .random(in: 0 ... .max))
-        var machine = ImageUpdater()
-        while true {
-            do { try await PollTimer.wait(Self.pollInterval) } catch { return }
-            do {
-                while manager.isLeader, machine.hasWork(manager.tables, now: Clock.wallTime),
-                    try await advance(&machine, &random)
-                {}
-            } catch let failure as Failure where failure.code == .conflict {
-                // The next step starts from the newer state.
-            } catch {
-                if !Task.isCancelled { daemon.log.warning("the check or update of images is delayed: \(error)") }
-                do { try await Clock.sleep(for: Self.retryInterval) } catch { return }
-            }
+        await Self.duty.run(on: manager, log: daemon.log, from: ImageUpdater()) { machine in
             // Answers and backups serve only the work that they were made for.
-            if !manager.isLeader || !machine.hasWork(manager.tables, now: Clock.wallTime) { machine = ImageUpdater() }
+            defer { if !machine.hasWork(manager.tables, now: Clock.wallTime) { machine = ImageUpdater() } }
+            guard machine.hasWork(manager.tables, now: Clock.wallTime) else { return false }
+            do { return try await advance(&machine, &random) } catch let failure as Failure
+                where failure.code == .conflict
+            {
+                // The next step starts from the newer state.
+                return false
+            }
         }
     }
 
@@ -74,20 +69,14 @@ final class ImageUpdateKeeper: Sendable {
     }
 
     private func backUp(_ save: ImageUpdater.Save, _ machine: inout ImageUpdater) async throws {
-        let line = try await withThrowingTaskGroup(of: Docker.BackupLine.self) { group in
-            group.addTask { [daemon] in
-                try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in }
-            }
-            group.addTask {
-                try await Clock.sleep(for: ImageUpdateLimits.runTime)
-                throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")
-            }
-            defer { group.cancelAll() }
-            return try await group.next()
+        let line = try await withTimeout(ImageUpdateLimits.runTime) { [daemon] in
+            try await BackupAdapter(daemon: daemon).backUp(save.order, on: save.node) { _ in }
+        } otherwise: {
+            throw Failure(.deadlineExceeded, "it has not ended after \(ImageUpdateLimits.runTime.inWords)")
         }
-        if let damage = line?.Damage { throw Failure(.dataLoss, save.order.repository.text(ofDamage: damage)) }
-        guard let snapshot = line?.Snapshot else { throw Failure(.internal, "the node has named no backup") }
-        if let warning = line?.Warning { daemon.log.warning("the backup of \(save.order.volume): \(warning)") }
-        machine.onSaved(save, .success(snapshot), companions: line?.Companions ?? [])
+        if let damage = line.Damage { throw Failure(.dataLoss, save.order.repository.text(ofDamage: damage)) }
+        guard let snapshot = line.Snapshot else { throw Failure(.internal, "the node has named no backup") }
+        if let warning = line.Warning { daemon.log.warning("the backup of \(save.order.volume): \(warning)") }
+        machine.onSaved(save, .success(snapshot), companions: line.Companions ?? [])
     }
 }

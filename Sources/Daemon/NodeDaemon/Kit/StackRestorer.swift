@@ -11,7 +11,7 @@ import WorkerNode
 
 /// Carries out the restore of a stack while this manager leads. The shell of ``StackRestoreStep``.
 struct StackRestorer {
-    private static let idleInterval = Duration.seconds(2)
+    private static let duty = LeaderDuty(interval: .seconds(2), consequence: "the restore of a stack is delayed")
     private static let pollInterval = Duration.milliseconds(100)
     private static let retryInterval = Duration.seconds(5)
 
@@ -20,13 +20,10 @@ struct StackRestorer {
 
     /// Runs until cancelled.
     func run() async {
-        while true {
-            do { try await PollTimer.wait(Self.idleInterval) } catch { return }
-            do {
-                while !Task.isCancelled, manager.isLeader, manager.roster.cluster?.openRestore != nil {
-                    try await step()
-                }
-            } catch { if !Task.isCancelled { daemon.log.warning("the restore of a stack is delayed: \(error)") } }
+        await Self.duty.run(on: manager, log: daemon.log, from: ()) { _ in
+            guard manager.roster.cluster?.openRestore != nil else { return false }
+            try await step()
+            return true
         }
     }
 

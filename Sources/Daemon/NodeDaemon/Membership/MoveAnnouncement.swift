@@ -27,8 +27,7 @@ struct MoveAnnouncement: RegistrableRPCService {
         case originalAnswers
     }
 
-    private static let firstRetryInterval = Duration.milliseconds(500)
-    private static let lastRetryInterval = Duration.seconds(10)
+    private static let retry = Backoff(first: .milliseconds(500), ceiling: .seconds(10))
     private static let callTimeout = Duration.seconds(10)
     private static let parallelCalls = 64
     /// Heartbeat periods after which the leader has marked all workers as down that have not found it.
@@ -53,8 +52,8 @@ struct MoveAnnouncement: RegistrableRPCService {
         if move.former.isEmpty { return }
         var told: Set<NodeID> = []
         var ledSince: Instant?
-        var interval = Self.firstRetryInterval
-        while (try? await Clock.sleep(for: interval)) != nil {
+        var rounds = 1
+        while (try? await Clock.sleep(for: Self.retry.pause(after: rounds))) != nil {
             guard let manager = slot.manager, manager.leaderAddress != nil, let tables = manager.replayedTables else {
                 if record.value.raftID == 0 { return finish() }
                 ledSince = nil
@@ -78,7 +77,7 @@ struct MoveAnnouncement: RegistrableRPCService {
                     return finish()
                 }
             }
-            interval = min(interval * 2, Self.lastRetryInterval)
+            rounds += 1
         }
     }
 

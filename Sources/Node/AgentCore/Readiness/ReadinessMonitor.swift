@@ -59,8 +59,8 @@ struct ReadinessMonitor: Hashable, Sendable {
         guard isReady || fault != answer && nextFaultAt <= now else { return }
         isReady = false
         (fault, httpStatus) = (answer, status)
-        let pause = Duration.seconds((1 << min(faultsTold, 16)) - 1)
-        nextFaultAt = now + min(pause, AgentLimits.maxReadinessReportDelay)
+        let backoff = Backoff(first: .seconds(1), ceiling: AgentLimits.maxReadinessReportDelay + .seconds(1))
+        nextFaultAt = now + (backoff.pause(after: faultsTold + 1) - .seconds(1))
         faultsTold += 1
     }
 

@@ -37,17 +37,12 @@ struct RestoreRoom: Sendable {
     func watching(_ download: @escaping @Sendable () async throws -> Void) async throws {
         let usable = try usableBytes()
         if bytes <= usable { return try await download() }
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await download() }
-            group.addTask {
-                while try usableBytes() > 0 { try await Clock.sleep(for: BackupLimits.roomInterval) }
-                throw Failure(
-                    .resourceExhausted,
-                    "the backup needs up to \(bytes >> 20) MiB, and does not fit into the \(usable >> 20) MiB that "
-                        + "\(hostname) has free for volumes: \(Self.advice)")
-            }
-            defer { group.cancelAll() }
-            try await group.next()
+        try await withWatchdog(download) {
+            while try usableBytes() > 0 { try await Clock.sleep(for: BackupLimits.roomInterval) }
+            throw Failure(
+                .resourceExhausted,
+                "the backup needs up to \(bytes >> 20) MiB, and does not fit into the \(usable >> 20) MiB that "
+                    + "\(hostname) has free for volumes: \(Self.advice)")
         }
     }
 }

@@ -642,16 +642,12 @@ extension ContainerTasks {
         request.workingDirectory = folder
         request.isPrivileged = true
         let program = try await container.run(request)
-        let code: Int32? = try await withThrowingTaskGroup(of: Int32?.self) { group in
-            group.addTask { try await program.wait() }
-            group.addTask {
-                try await Clock.sleep(for: limit)
-                // The other child task then sees the exit.
-                Glibc.kill(program.pid, SIGKILL)
-                return nil
-            }
-            defer { group.cancelAll() }
-            return try await group.next() ?? nil
+        let code: Int32? = try await withTimeout(limit) { () -> Int32? in
+            try await program.wait()
+        } otherwise: {
+            // The wait then sees the exit.
+            Glibc.kill(program.pid, SIGKILL)
+            return nil
         }
         return ExecResult(exitCode: code ?? -1, timedOut: code == nil, output: [], outputWasCut: false)
     }
@@ -693,12 +689,11 @@ extension ContainerTasks {
             let addresses = ingress(of: task)?.network.allocation?.nodeAddresses
         else { return }
         let (nodes, deadline) = (Set(addresses.values), Clock.now + limit)
-        var pause = WorkerLimits.firstRequestPollInterval
+        var backoff = WorkerLimits.requestPolls
         while Clock.now < deadline, await isRelieved(), let sockets = try? container.sockets(),
             sockets.contains(where: { ports.contains($0.port) && $0.isOpen(to: nodes) })
         {
-            do { try await Clock.sleep(for: pause) } catch { return }
-            pause = min(pause * 2, WorkerLimits.maxRequestPollInterval)
+            do { try await Clock.sleep(for: backoff.next()) } catch { return }
         }
     }
 

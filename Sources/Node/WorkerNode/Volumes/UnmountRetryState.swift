@@ -22,14 +22,13 @@ extension NodeVolumes {
     func retryPendingUnmounts() {
         guard claims.all.contains(where: { !$0.owed.isEmpty }), debts.begin() else { return }
         Task { [weak self] in
-            var pause = VolumeLimits.unmountFirstPause
+            var backoff = VolumeLimits.unmountRetry
             var hasPaid = false
             for _ in 0..<VolumeLimits.unmountAttempts {
-                try? await Clock.sleep(for: pause)
+                try? await Clock.sleep(for: backoff.next())
                 guard let self else { return }
                 hasPaid = await retryUnmountsOnce()
                 if hasPaid { break }
-                pause = min(pause * 2, VolumeLimits.unmountLongestPause)
             }
             self?.debts.end()
             // An unmount recorded in the meantime found this loop running, and did not start its own.

@@ -1,3 +1,5 @@
+import Primitives
+
 /// The limits and timeouts of volumes.
 enum VolumeLimits {
     /// Maximum size of a volume's record, or of a container's claims.
@@ -94,8 +96,7 @@ enum VolumeLimits {
     /// How long to retry a plugin that does not listen yet: containerized plugins start at the same time as their
     /// users.
     static let pluginStart = Duration.seconds(15)
-    static let pluginFirstPause = Duration.milliseconds(100)
-    static let pluginLongestPause = Duration.seconds(3)
+    static let pluginRetry = Backoff(first: .milliseconds(100), ceiling: .seconds(3))
     /// Docker's timeout for create and mount.
     static let pluginLongCall = Duration.seconds(120)
     /// Docker's timeout for all other calls.
@@ -109,7 +110,6 @@ enum VolumeLimits {
 
     // An unmount that did not reach its plugin is retried up to the attempt limit, and again after each daemon start.
 
-    static let unmountFirstPause = Duration.seconds(1)
-    static let unmountLongestPause = Duration.seconds(60)
+    static let unmountRetry = Backoff(first: .seconds(1), ceiling: .seconds(60))
     static let unmountAttempts = 1_000
 }

@@ -76,7 +76,10 @@ enum FrontDoorRoute: SubjectRoute {
         let settings = try cluster(after: request, in: tables).frontDoor.acme
         guard settings.dnsProvider.isSet else { return }
         try tables.refuseInDrill("sets no DNS records")
-        do { try await api.tryDNSProvider(settings) } catch let failure as Failure {
+        guard let tryProvider = api.tryDNSProvider else {
+            throw Failure(.unavailable, "this engine reaches no DNS provider")
+        }
+        do { try await tryProvider(settings) } catch let failure as Failure {
             throw Failure(.invalidArgument, "nothing was changed, because a test record has failed: \(failure.message)")
         }
     }

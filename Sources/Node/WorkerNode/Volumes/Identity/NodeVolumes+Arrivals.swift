@@ -69,7 +69,7 @@ extension NodeVolumes {
         // A container may be pausing in its copying, or may only have served as the target of `cp`.
         let rest = watched.isMounted ? VolumeLimits.mountedRestTime : VolumeLimits.restTime
         if watched.isMounted { try? await Clock.sleep(for: rest) }
-        var pause = watched.isMounted ? rest / 3 : VolumeLimits.restInterval
+        var backoff = Backoff(first: rest / 3, ceiling: VolumeLimits.longestRestInterval)
         while arrivals.withLock({ $0[name] == watched }) {
             let (start, time) = (Clock.now, Clock.wallTime)
             // A ctime far in the future stems from a clock that was wrong.
@@ -85,8 +85,8 @@ extension NodeVolumes {
             }
             // A plain container that works on its own volume never lets it rest.
             let share = watched.isMounted ? VolumeLimits.mountedRestShare : 1
+            let pause = watched.isMounted ? backoff.next() : VolumeLimits.restInterval
             try? await Clock.sleep(for: max(pause, (Clock.now - start) * share))
-            if watched.isMounted { pause = min(pause * 2, VolumeLimits.longestRestInterval) }
         }
     }
 

@@ -135,15 +135,15 @@ final class VolumePlugins: Sendable {
         _ plugin: String, _ address: PluginAddress, _ limit: Duration
     ) async throws(PluginFault) -> PluginAnswer {
         let end = Clock.now + min(limit, VolumeLimits.pluginStart)
-        var pause = VolumeLimits.pluginFirstPause
+        var backoff = VolumeLimits.pluginRetry
         while true {
+            let pause = backoff.next()
             do throws(PluginFault) {
                 return try await send(.activate, nil, to: plugin, address, limit)
             } catch {
                 guard error.kind == .unreached, Clock.now + pause < end, !Task.isCancelled else { throw error }
             }
             try? await Clock.sleep(for: pause)
-            pause = min(pause * 2, VolumeLimits.pluginLongestPause)
         }
     }
 
@@ -189,19 +189,12 @@ final class VolumePlugins: Sendable {
     /// The timeout covers the whole exchange, because a plugin may stall in the middle of its response.
     private func exchange(_ request: HTTPClientRequest, _ limit: Duration) async throws -> (status: Int, bytes: [UInt8])
     {
-        try await withThrowingTaskGroup(of: (status: Int, bytes: [UInt8])?.self) { group in
-            group.addTask {
-                let response = try await VolumePlugins.http.execute(request, deadline: .distantFuture)
-                let body = try await response.body.collect(upTo: VolumeLimits.pluginAnswerBytes)
-                return (Int(response.status.code), Array(body.readableBytesView))
-            }
-            group.addTask {
-                try await Clock.sleep(for: limit)
-                return nil
-            }
-            defer { group.cancelAll() }
-            guard let first = try await group.next(), let answer = first else { throw HTTPClientError.deadlineExceeded }
-            return answer
+        try await withTimeout(limit) { () -> (status: Int, bytes: [UInt8]) in
+            let response = try await VolumePlugins.http.execute(request, deadline: .distantFuture)
+            let body = try await response.body.collect(upTo: VolumeLimits.pluginAnswerBytes)
+            return (Int(response.status.code), Array(body.readableBytesView))
+        } otherwise: {
+            throw HTTPClientError.deadlineExceeded
         }
     }
 
