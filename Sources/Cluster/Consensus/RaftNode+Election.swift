@@ -36,6 +36,9 @@ extension RaftNode {
     /// Only voters that are not installing a snapshot may lead.
     var isPromotable: Bool { membership.isVoter(id) && pendingInstall == nil }
 
+    /// The only voter has no leader to wait for, and no vote to split, so it needs no election timeout.
+    var isUnopposed: Bool { leader == nil && ballot == nil && membership.voters == [id] && !membership.isJoint }
+
     mutating func drawElectionTimeout() -> Int {
         Int.random(in: configuration.electionTicks...2 * configuration.electionTicks, using: &random)
     }

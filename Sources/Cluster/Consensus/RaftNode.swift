@@ -190,7 +190,7 @@ extension RaftNode {
         electionElapsed += 1
         quietTicks += 1
         guard leadership != nil else {
-            if electionElapsed >= electionTimeout, isPromotable { campaign() }
+            if electionElapsed >= electionTimeout || isUnopposed, isPromotable { campaign() }
             return
         }
         for slot in peers.indices { peers[slot].tick() }

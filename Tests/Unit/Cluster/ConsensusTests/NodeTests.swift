@@ -233,6 +233,21 @@ import Testing
         #expect(try cluster[3].node.appliedIndex == cluster[1].node.appliedIndex)
     }
 
+    @Test(arguments: [
+        (Membership(voters: [1]), true), (Membership(voters: [1], learners: [2]), true),
+        (Membership(voters: [1, 2]), false), (Membership(voters: [2], learners: [1]), false),
+        (Membership(voters: [1], outgoingVoters: [1, 2]), false),
+    ])
+    func onlyASoleVoterCampaignsAtItsFirstTick(membership: Membership, campaigns: Bool) throws {
+        let restored = RestoredState(snapshot: SnapshotMetadata(membership: membership))
+        var node = try RaftNode(id: 1, restored: restored, random: SeededRandom(seed: 1))
+        node.tick()
+        #expect(node.role == (campaigns ? .candidate : .follower))
+        // A disk that is slow to store the vote does not restart the election.
+        node.tick()
+        #expect(node.term == (campaigns ? 1 : 0))
+    }
+
     /// Paper §5.3: an append confirms only the entries that it covers, not later entries from an earlier leader.
     @Test func onlyEntriesCoveredByAnAppendAreAcknowledged() throws {
         let entries = (1...5).map { LogEntry(index: $0, term: 1, kind: .normal) }
