@@ -20,6 +20,8 @@ public struct Agent: Sendable {
         case ask(TaskID, Readiness)
         /// After the delay, find the ports at which clients reach the task → ``onPorts``.
         case scanPorts(TaskID, after: Duration)
+        /// Find out whether anything in the draining task's network namespace listens → ``onNoListener``, if not.
+        case findListener(TaskID)
         /// Enable or disable forwarding from this node's ports to the task.
         case admit(TaskID, Bool)
         /// Signal, wait for the grace period, kill → ``onExited``.
@@ -591,7 +593,16 @@ extension Agent {
             record.status.state == .running && (!record.task.networks.isEmpty || !record.task.ports.isEmpty)
         guard isReachable else { return move(id, to: .stopping, status) + [stopDirective(record)] }
         if !status.lacksPort { status.message = "withdrawn, draining" }
+        // A server that has closed its port may still have clients. Published ports may also be SCTP's.
+        let isServer = !record.task.ports.isEmpty || ports[id]?.lastReported != nil
         return move(id, to: .draining(until: now + .seconds(AgentLimits.drainSeconds)), status)
+            + (isServer ? [] : [.findListener(id)])
+    }
+
+    /// Ends the draining of a task that cannot have clients, because nothing listens in its network namespace.
+    public mutating func onNoListener(_ id: TaskID) -> [Directive] {
+        guard let record = records[id], record.phase.isWithdrawn else { return [] }
+        return move(id, to: .stopping, record.status) + [stopDirective(record)]
     }
 
     /// Stops a task that may not run on without the managers. It does not drain.

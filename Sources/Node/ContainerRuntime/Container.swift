@@ -237,6 +237,21 @@ public final class Container: Sendable {
 }
 
 extension Container {
+    private static let resolver = IPv4Address(127, 0, 0, 11)
+
+    /// Whether anything besides the resolver listens in the container's network namespace, by TCP or UDP.
+    ///
+    /// - Throws: ``Failure`` or `Errno` if the container has exited, or its sockets cannot be read.
+    public func hasListener() async throws -> Bool {
+        let (open, local) = try await listeningPorts(at: [])
+        guard open.isEmpty, local.isEmpty else { return true }
+        let folder = "/proc/\(process.pid)/net"
+        // Without IPv6, `udp6` is missing.
+        let tables = [try File.readText("\(folder)/udp"), (try? File.readText("\(folder)/udp6")) ?? ""]
+        guard process.isAlive else { throw Errno.noSuchProcess }
+        return tables.flatMap(SocketTable.entries).contains { $0.isUnconnected && $0.address != .ipv4(Self.resolver) }
+    }
+
     /// The TCP ports on which the container accepts connections to one of these addresses, and its other listening
     /// ports, each with its address in words.
     ///
@@ -267,9 +282,8 @@ extension Container {
         guard process.isAlive else { throw Errno.noSuchProcess }
         let reachable: [IPv4Address?] = addresses + [any]
         let open = Set(all.filter { reachable.contains($0.address) }.map(\.port))
-        let resolver = IPv4Address(127, 0, 0, 11)
         var local: [UInt16: String] = [:]
-        for (port, address) in all where !open.contains(port) && address != resolver && local[port] == nil {
+        for (port, address) in all where !open.contains(port) && address != Self.resolver && local[port] == nil {
             local[port] = address?.description ?? "an IPv6 address"
         }
         return (open, local)

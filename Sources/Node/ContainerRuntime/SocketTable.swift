@@ -1,6 +1,6 @@
 public import Primitives
 
-/// The kernel's tables of TCP sockets, proc_net_tcp(5).
+/// The kernel's tables of TCP and UDP sockets, proc_net_tcp(5).
 public enum SocketTable {
     enum Address: Hashable, Sendable {
         /// Also an IPv6 address that maps one.
@@ -16,6 +16,8 @@ public enum SocketTable {
         var state: UInt8
 
         public var isListening: Bool { state == SocketTable.listening }
+        /// Whether a UDP socket takes datagrams from any peer.
+        var isUnconnected: Bool { state == SocketTable.closed }
 
         /// Whether a listener takes connections to one of the addresses. The table does not show IPV6_V6ONLY.
         public func accepts(at addresses: [IPv4Address]) -> Bool {
@@ -33,6 +35,7 @@ public enum SocketTable {
         }
     }
 
+    private static let closed: UInt8 = 7
     private static let listening: UInt8 = 10
     /// ESTABLISHED, SYN_RECV, and FIN_WAIT1, in which the peer has not yet acknowledged the end of the data.
     private static let open: [UInt8] = [1, 3, 4]

@@ -474,6 +474,11 @@ public actor Worker {
                 try? await Clock.sleep(for: delay)
                 await self?.scanPorts(of: id)
             }
+        case .findListener(let id):
+            run { [runtime] in
+                if await runtime.mayListen(id) { return }
+                await self.act { agent, _, _ in agent.onNoListener(id) }
+            }
         case .admit(let id, let isReady):
             admission = Task { [runtime, admission] in
                 await admission?.value

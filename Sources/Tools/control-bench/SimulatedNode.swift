@@ -240,7 +240,7 @@ final class SimulatedNode: Sendable {
                 case .stop(let id, _, _): state.events.append(.exited(id, 143))
                 case .remove(let id): state.events.append(.removed(id))
                 case .report(let id, let status): state.statuses.add(status, of: id, isOfJob: false, now: now)
-                case .cancelPreparation, .searchServers, .save, .admit: break
+                case .cancelPreparation, .searchServers, .findListener, .save, .admit: break
                 }
             }
             state.sendStatuses(now: now)

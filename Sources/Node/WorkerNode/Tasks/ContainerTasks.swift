@@ -678,6 +678,9 @@ extension ContainerTasks {
         try? await container(of: task)?.listeningPorts(at: clientAddresses(of: task))
     }
 
+    /// False only if it is certain that the task listens at no TCP or UDP port.
+    func mayListen(_ task: TaskID) async -> Bool { (try? await container(of: task)?.hasListener()) ?? true }
+
     /// Returns when the front door has no request under way at a task that the managers have withdrawn. Entry nodes
     /// close their idle connections to such a task, so each one that is left carries a request.
     private func awaitRequests(

@@ -343,6 +343,11 @@ extension SimulatedAgent {
         case .scanPorts(let id, let delay):
             // Scans are slower than in the product, which keeps the runs short.
             later(5...50, butNotBefore: world.now + Int(delay.wholeMilliseconds) * 4_000) { [self] in scanned(id) }
+        case .findListener(let id):
+            guard let container = records[id]?.task.spec.container, ListenerChecker.isDeaf(container),
+                !ListenerChecker.isOnLoopback(container)
+            else { break }
+            later(5...50) { [self] in act { $0.onNoListener(id) } }
         case .admit: break
         case .stop(let id, _, let grace):
             requireUnreached(id)

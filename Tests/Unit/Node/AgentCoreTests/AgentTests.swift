@@ -308,6 +308,24 @@ import Testing
         #expect(reported(ended) == [.shutdown])
     }
 
+    @Test(arguments: ["worker", "published", "has listened"])
+    mutating func drainingEndsEarlyOnlyForATaskThatCannotHaveClients(kind: String) {
+        let attachment = NetworkAttachment(network: NetworkID(value: 7), address: IPv4Address(10, 0, 0, 2))
+        var task = task { $0.networks = [attachment] }
+        if kind == "published" { task.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
+        run(task)
+        if kind != "worker" { _ = agent.onPorts(task.id, [80], now: start, wallClock: clock) }
+        if kind != "published" { _ = agent.onPorts(task.id, [], now: start, wallClock: clock) }
+        let whileRunning = agent.onNoListener(task.id)
+        task.desiredState = .shutdown
+        let withdrawn = assign([.task(task)])
+        #expect(whileRunning.isEmpty && agent.nextWakeUp == start + .seconds(2))
+        #expect(withdrawn.contains(.findListener(task.id)) == (kind == "worker"))
+        guard kind == "worker" else { return }
+        let (first, second) = (agent.onNoListener(task.id), agent.onNoListener(task.id))
+        #expect(first.last == .stop(task.id, signal: "", grace: .seconds(10)) && second.isEmpty)
+    }
+
     /// If the managers keep routing clients to the task, no other task is serving.
     @Test(arguments: [true, false]) mutating func theLastServingTaskKeepsServingUntilItExits(isLed: Bool) {
         let network = NetworkID(value: 7)
