@@ -98,8 +98,9 @@ struct Swarmd: AsyncParsableCommand {
     /// The mmap threshold. Raft batches, response pages and the like stay in the heap: mapping them costs a quarter of
     /// the time of a write.
     private static let mappedBytes: Int32 = 4 << 20
-    /// Each heap keeps up to this much at its top, which the periodic trim reaches only in the first one.
-    private static let trimBytes: Int32 = 1 << 20
+    /// Each heap keeps up to this much at its top, which the periodic trim reaches only in the first one. With less than
+    /// a long list needs, each `GET /tasks` maps its memory anew, at 1.4 times the processor time.
+    private static let trimBytes: Int32 = 4 << 20
     /// How often free pages go back to the kernel. Otherwise each heap keeps the size of its largest burst, and the sum
     /// creeps up for as long as the daemon runs.
     private static let trimInterval = Duration.seconds(2)
