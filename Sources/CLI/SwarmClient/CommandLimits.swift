@@ -13,6 +13,10 @@ package enum CommandLimits {
     package static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
     package static let pollMilliseconds = 200
+    /// Shorter at the start of a wait, since most tasks start within a fraction of a second.
+    package static func pollInterval(after waited: Duration) -> Duration {
+        min(max(waited / 4, .milliseconds(pollMilliseconds / 8)), .milliseconds(pollMilliseconds))
+    }
     /// For `service run` with a command: the poll interval for its task, the silence before it says what it waits for, and
     /// the wait for the managers' record of the exit.
     package static let commandPollInterval = Duration.milliseconds(100)

@@ -1,6 +1,6 @@
 /// The limits of waits for services, in commands and in the leader.
 public enum WaitLimits {
-    /// How long a service or stack must stay converged.
+    /// How long the tasks of a converged service or stack must be stable; see ``Settling``.
     public static let settleTime = Duration.seconds(1)
     /// How long a deployment waits for its other services after one has failed.
     static let othersAfterFailure = Duration.seconds(15)

@@ -237,7 +237,7 @@ struct ServiceScale: EngineCommand {
         guard !wait.detach else { return }
         for (name, _, _) in changes {
             try await ServiceWait(
-                engine: engine, options: wait, requested: requested[name], settle: .zero, waitsForEnds: true
+                engine: engine, options: wait, requested: requested[name], settles: false, waitsForEnds: true
             ).run(name)
         }
     }

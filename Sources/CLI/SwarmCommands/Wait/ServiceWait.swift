@@ -39,8 +39,8 @@ struct ServiceWait {
     var expectsRun = false
     /// Receives the progress, for the message on interruption.
     var notes: ServiceNotes?
-    /// How long the service must stay converged.
-    var settle: Duration = WaitLimits.settleTime
+    /// Whether the tasks must also be stable; see ``Settling``.
+    var settles = true
     /// Whether the command only scales, and also waits for surplus tasks to stop.
     var waitsForEnds = false
     /// Whether a command without a former spec in `requested` leaves the number of replicas as it is.
@@ -68,7 +68,8 @@ struct ServiceWait {
         let limit = try options.limit()
         var printer = ProgressPrinter(isQuiet: options.quiet)
         defer { printer.end() }
-        var since: ContinuousClock.Instant?
+        var since: Duration?
+        var settling = Settling()
         var requested = requested
         var canaryTime = Duration.zero
         var data = DataWait()
@@ -90,6 +91,7 @@ struct ServiceWait {
                 if progress.state.running.contains(where: { $0.node != slot?.NodeID }) { progress.verdict = .working }
             }
             let facts = progress.facts
+            settling.note([facts], at: clock.now - start, date: LocalTime.now)
             if watch == nil, notes != nil { watch = FirstStartWatch(afterRollbackOf: facts, timeout: limit) }
             watch?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
@@ -102,9 +104,9 @@ struct ServiceWait {
                 throw await explained(
                     CommandFailure("\(name): \(reason)", status: .notReached), by: poll, requested)
             case .converged:
-                let first = since ?? clock.now
+                let first: Duration = since ?? clock.now - start
                 since = first
-                if progress.state.isJob || clock.now - first >= settle {
+                if progress.state.isJob || !settles || settling.isOver(convergedSince: first, at: clock.now - start) {
                     printer.end()
                     if let warning = progress.warning { Console.warning("\(name): \(warning)") }
                     if let warning = progress.state.portWarning { Console.warning(warning) }
@@ -130,7 +132,7 @@ struct ServiceWait {
                 let failure = CommandFailure(progress.state.overdue(facts, after: limit), status: .timedOut)
                 throw await explained(failure, by: poll, requested)
             }
-            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
+            try await Task.sleep(for: CommandLimits.pollInterval(after: clock.now - start))
         }
     }
 

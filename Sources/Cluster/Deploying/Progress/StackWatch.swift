@@ -21,6 +21,7 @@ public struct StackWatch: Sendable {
     private var portTimeouts: [String: Duration] = [:]
     private var commands: NewCommandWatch
     private var crashes: CrashWatch?
+    private var settling: Settling
     private var convergedSince: Duration?
     private var failedSince: Duration?
     private var canaryTime = Duration.zero
@@ -37,6 +38,7 @@ public struct StackWatch: Sendable {
         (self.stack, self.timeout, countsAllFailures) = (stack, timeout, plan.countsAllFailures)
         commands = NewCommandWatch(timeout: timeout)
         let services = plan.services.filter { $0.action != .remove }
+        settling = Settling(isUnchanged: !services.isEmpty && !services.contains { $0.action.isChange })
         // These have until the timeout, since their database may be anywhere.
         let patient: Set<String> =
             plan.countsAllFailures ? [] : guests.union(services.filter { !$0.isMonitored }.map(\.name))
@@ -75,6 +77,7 @@ public struct StackWatch: Sendable {
         _ services: [ServiceFacts], neighbours: Set<String> = [], at now: Duration, date: Timestamp
     ) -> (progress: StackProgress, verdict: Verdict) {
         let progress = progress(of: services, at: now, date: date)
+        settling.note(services, at: now, date: date)
         let open = progress.open
         let own = open.filter { !neighbours.contains($0.name) }
         let hasFailed = (own.isEmpty ? open : own).contains { $0.progress.verdict != .working }
@@ -89,7 +92,7 @@ public struct StackWatch: Sendable {
         convergedSince = open.allSatisfy { $0.progress.watchTime > .zero } ? convergedSince ?? now : nil
         // A converged stack may finish settling after the timeout.
         if let convergedSince, open.isEmpty {
-            return (progress, now - convergedSince >= WaitLimits.settleTime ? .converged : .waiting)
+            return (progress, settling.isOver(convergedSince: convergedSince, at: now) ? .converged : .waiting)
         }
         canaryTime = progress.services.map(\.progress.canaryTime).reduce(canaryTime, max)
         let watchTime = progress.services.map(\.progress.watchTime).max() ?? .zero
