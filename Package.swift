@@ -373,7 +373,7 @@ let drivers: [Target] = [
         "EngineAPI",
         [
             "Following", "Updating", "Problems", "Recovering",
-            "Age",
+            "Age", "Sealing", "CSodium",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, nioTLS, x509, asn1, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,

@@ -4,13 +4,27 @@ public import Primitives
 
 /// The rights that a user had when a connection began. The connection lasts only while they hold.
 public struct Grant: Hashable, Sendable {
+    /// A session that began with a password.
+    public struct Session: Hashable, Sendable {
+        /// Random, and not 0.
+        public let id: UInt64
+        /// That of the ``PersonalLogin`` at the beginning.
+        public let stamp: UInt64
+
+        public init(id: UInt64, stamp: UInt64) {
+            self.id = id
+            self.stamp = stamp
+        }
+    }
+
     public let user: UserID
     public let name: String
     public let rights: Rights
     /// Digest of the key that proved the identity; empty for a ticket that an administrator requested.
     public let key: [UInt8]
-    /// A ticket's session gets no further ticket, with which it could last for ever.
-    public var isOfTicket = false
+    /// A dashboard's session gets no ticket, with which it could last for ever.
+    public var isOfDashboard = false
+    public var session: Session?
 
     /// - Throws: ``Failure`` `unauthenticated` if the user has expired or lacks the key.
     public init(_ user: User, key: [UInt8], at now: Timestamp) throws(Failure) {
@@ -52,6 +66,9 @@ public struct Grant: Hashable, Sendable {
         }
         guard key.isEmpty || current.keys.contains(where: { $0.digest == key }) else {
             throw Failure(.unauthenticated, "this key of the user \(name) was removed")
+        }
+        if let session, current.login?.stamp != session.stamp, current.login?.changedBy != session.id {
+            throw Failure(.unauthenticated, "the login of the user \(name) was changed or reset: log in again")
         }
         guard current.rights == rights else {
             throw Failure(.unauthenticated, "the rights of the user \(name) have changed: connect again")

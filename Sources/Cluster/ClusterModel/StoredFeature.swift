@@ -132,6 +132,11 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case stackStop
     /// ``WrittenFiles`` and ``FilesReference``.
     case keptFile
+    /// ``PersonalLogin``, and the link that sets one.
+    case personalLogin
+    case dashboardDoor
+    /// `Cluster.unheardRemovals`.
+    case unheardRemoval
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -149,6 +154,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             EngineVersion(0, 5, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
         case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
+        case .personalLogin, .dashboardDoor, .unheardRemoval: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .folderSwitch: EngineVersion(0, 9, 0)
@@ -205,6 +211,9 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .joinedWriter: "a service that may be another one by a new name"
         case .stackStop: "the stop of a stack"
         case .keptFile: "a kept file of a stack"
+        case .personalLogin: "a user's password"
+        case .dashboardDoor: "the dashboard's host name"
+        case .unheardRemoval: "a node that was removed before it reported to a restored cluster"
         case .kitDump: "a command before the backups of a recovery kit"
         case .containerHook: "a service with post_start or pre_stop hooks"
         case .maintenance: "the maintenance of a stack"

@@ -13,6 +13,11 @@ extension AccessJSON {
         public var Keys: [UserKey] = []
         /// Set while an invitation is unused and valid.
         public var InvitedUntil: String?
+        /// Set while a link for a password is unused and valid.
+        public var LinkUntil: String?
+        /// True or absent.
+        public var HasPassword: Bool?
+        public var HasSecondFactor: Bool?
 
         public init() {}
     }
@@ -46,10 +51,14 @@ extension AccessJSON {
         public var AddSSHKeys: [String]?
         /// Fingerprints.
         public var RemoveKeys: [String]?
-        /// Replaces an unused invitation with a new one that is valid this long; 0 only withdraws it.
+        /// Replaces an unused invitation with a new one that is valid this long; 0 withdraws it, and an unused link.
         public var InviteForSeconds: Int64?
         /// `HOST[:PORT]` for the invitation, instead of the managers' own addresses.
         public var Addresses: [String]?
+        /// Replaces an unused link for a password with a new one that is valid this long.
+        public var LinkForSeconds: Int64?
+        /// Removes the password, the second factor and an unused link, and ends their sessions.
+        public var RemoveLogin: Bool?
 
         public init() {}
     }
@@ -58,6 +67,8 @@ extension AccessJSON {
         public var User: AccessJSON.User
         /// The cluster stores only its digest.
         public var Invitation: String?
+        /// For ``PasswordLink``. The cluster stores only its digest.
+        public var LinkSecret: String?
         public var Warnings: [String] = []
 
         public init(User: AccessJSON.User) { self.User = User }
@@ -73,8 +84,29 @@ extension AccessJSON {
         public var View: [String] = []
         public var Origin = ""
         public var ExpiresAt: String?
+        /// True or absent.
+        public var HasPassword: Bool?
+        public var HasSecondFactor: Bool?
 
         public init() {}
+    }
+
+    /// The address at which a person chooses a password.
+    public enum PasswordLink {
+        /// The secret is in the fragment, which reaches no log.
+        public static func url(base: String, secret: String) -> String { "\(base)/#welcome=\(secret)" }
+    }
+
+    /// The body of `POST /whoami/login`. With `Password` alone, it only checks that.
+    public struct LoginChange: Codable, Hashable, Sendable {
+        public var Password: String
+        public var NewPassword: String?
+        /// The key of a new second factor in hexadecimal, or empty to remove the present one.
+        public var FactorKey: String?
+        /// A code of the new factor, or of the one to remove.
+        public var Code: String?
+
+        public init(Password: String) { self.Password = Password }
     }
 
     /// Opens one session at a manager's dashboard.
@@ -119,9 +151,17 @@ extension AccessJSON {
         /// The fingerprint of a key that sshd has verified, or asks about.
         public var SSHKey: String?
         public var Ticket: String?
+        /// `Password` goes with either the user's name, or the secret of a link, which sets it.
+        public var Name: String?
+        public var Link: String?
+        public var Password: String?
+        /// Of the second factor.
+        public var Code: String?
+        /// The token from this browser's last login.
+        public var Browser: String?
         /// The address of the person's machine.
         public var Origin: String?
-        /// Only asks for the key's user, and opens no session.
+        /// Only asks for the user of the key or link, and opens no session.
         public var IsQuery: Bool?
 
         public init() {}
@@ -139,6 +179,11 @@ extension AccessJSON {
         /// The path of a socket that serves the API as the user.
         public var Socket: String?
         public var Refusal: String?
+        /// Makes the browser known at its next login, so that others' wrong passwords do not delay it.
+        public var Browser: String?
+        /// The password was right, and the login must be repeated with a code.
+        public var NeedsCode: Bool?
+        public var RetryInSeconds: Int64?
 
         public init(User: String? = nil, Socket: String? = nil, Refusal: String? = nil) {
             self.User = User

@@ -152,7 +152,7 @@ final class LoginSocket: Sendable {
                 .unauthenticated, "the ticket was used or has expired: `swarmctl user ticket` prints a new one")
         }
         var (_, grant) = try holder(in: try await api.managerTables())
-        grant.isOfTicket = true
+        grant.isOfDashboard = true
         try await api.keepingRecord(of: grant.caller(from: origin)).write { tables in
             var (user, _) = try holder(in: tables)
             user.tickets.removeAll { $0.digest == digest || $0.expiresAt <= now }

@@ -81,7 +81,7 @@ enum CallerRoute: SubjectRoute {
                     "\(api.caller.author.name) is not a user of the cluster: an administrator gets a user's ticket with "
                         + "`swarmctl user ticket NAME`")
             }
-            guard !grant.isOfTicket else {
+            guard !grant.isOfDashboard else {
                 throw Failure(.permissionDenied, "a ticket's session gets no further ticket: use a key")
             }
             return try Reply.json(

@@ -4,6 +4,20 @@ import Glibc
 import StackClient
 package import SwarmClient
 
+/// Why the daemon has refused a password or a link.
+package struct LoginRefusal: Error, Hashable, CustomStringConvertible {
+    package enum Kind: Hashable, Sendable {
+        case refused
+        /// The password is right.
+        case needsCode
+        case wait(seconds: Int64)
+    }
+
+    package let message: String
+    package let kind: Kind
+    package var description: String { message }
+}
+
 /// A socket that serves this machine's API as a user. It exists until ``close()``, the end of this value or of the
 /// process, or until the user's rights change.
 package final class UserSession: Sendable {
@@ -11,6 +25,10 @@ package final class UserSession: Sendable {
         /// The fingerprint of a key that sshd has verified.
         case sshKey(String)
         case ticket(String)
+        /// `browser` is the ``UserSession/browser`` of an earlier session.
+        case password(name: String, password: String, code: String?, browser: String?)
+        /// Sets the password.
+        case link(secret: String, password: String)
     }
 
     static let usualSocket = AccessJSON.LoginRequest.socket(besideRunFolder: "/run/swarm")
@@ -22,9 +40,12 @@ package final class UserSession: Sendable {
     /// `unix://…`.
     package let host: String
     package let engine: EngineClient
+    /// After a password or link: the token that makes the browser known at its next login.
+    package let browser: String?
     private let connection: Int32
 
-    private init(user: String, host: String, connection: Int32) throws {
+    private init(user: String, host: String, browser: String?, connection: Int32) throws {
+        self.browser = browser
         engine = try EngineClient(host: host, environment: [:])
         self.user = user
         self.host = host
@@ -36,7 +57,8 @@ package final class UserSession: Sendable {
     /// - Parameters:
     ///   - address: the IP address of the person's machine, for the audit log.
     ///   - socket: the daemon's login socket.
-    /// - Throws: ``CommandFailure``, with the status `unreachable` if there is no login socket.
+    /// - Throws: ``LoginRefusal`` for a password or link; else ``CommandFailure``, with the status `unreachable` if there
+    ///   is no login socket.
     package static func open(_ proof: Proof, from address: String?, at socket: String = usualSocket) async throws
         -> UserSession
     {
@@ -45,6 +67,9 @@ package final class UserSession: Sendable {
         switch proof {
         case .sshKey(let fingerprint): request.SSHKey = fingerprint
         case .ticket(let ticket): request.Ticket = ticket.trimmed
+        case .password(let name, let password, let code, let browser):
+            (request.Name, request.Password, request.Code, request.Browser) = (name.trimmed, password, code, browser)
+        case .link(let secret, let password): (request.Link, request.Password) = (secret, password)
         }
         return try await BlockingIO.run { [request] in
             let (answer, connection) = try ask(request, at: socket)
@@ -52,11 +77,23 @@ package final class UserSession: Sendable {
                 guard let user = answer.User, let path = answer.Socket else {
                     throw CommandFailure("the daemon has opened no session")
                 }
-                return try UserSession(user: user, host: "unix://" + path, connection: connection)
+                return try UserSession(
+                    user: user, host: "unix://" + path, browser: answer.Browser, connection: connection)
             } catch {
                 Glibc.close(connection)
                 throw error
             }
+        }
+    }
+
+    /// The name of the user whose password a link sets. The link stays valid.
+    package static func user(ofLink secret: String, at socket: String = usualSocket) async throws -> String {
+        var request = AccessJSON.LoginRequest()
+        (request.Link, request.IsQuery) = (secret, true)
+        return try await BlockingIO.run { [request] in
+            let (answer, connection) = try ask(request, at: socket)
+            Glibc.close(connection)
+            return answer.User ?? ""
         }
     }
 
@@ -85,8 +122,10 @@ package final class UserSession: Sendable {
                 line += piece
             }
             let answer = try DockerJSON.decode(AccessJSON.LoginAnswer.self, from: line)
-            if let refusal = answer.Refusal { throw CommandFailure(refusal) }
-            return (answer, connection)
+            guard let refusal = answer.Refusal else { return (answer, connection) }
+            guard request.Name != nil || request.Link != nil else { throw CommandFailure(refusal) }
+            let wait = answer.RetryInSeconds.map { LoginRefusal.Kind.wait(seconds: $0) }
+            throw LoginRefusal(message: refusal, kind: answer.NeedsCode == true ? .needsCode : wait ?? .refused)
         } catch {
             Glibc.close(connection)
             throw error

@@ -178,6 +178,17 @@ public struct ChangeRecords {
         if new.keys.contains(where: { !old.keys.contains($0) }) { details.append("key added") }
         if old.keys.contains(where: { !new.keys.contains($0) }) { details.append("key removed") }
         if new.invitation != nil, new.invitation != old.invitation { details.append("invited") }
+        if new.link != nil, new.link != old.link { details.append("link for a password") }
+        if old.login?.passwordHash != new.login?.passwordHash {
+            details.append(new.login == nil ? "password removed" : "password set")
+        }
+        let factor = new.login?.factorKey ?? []
+        if old.login?.factorKey ?? [] != factor {
+            details.append(factor.isEmpty ? "second factor removed" : "second factor set")
+        }
+        if details.isEmpty, old.login?.lastUsedAt != new.login?.lastUsedAt {
+            return [record("dashboard login", new.name, [factor.isEmpty ? "password" : "password and code"])]
+        }
         guard details.isEmpty, old.tickets != new.tickets else { return [record("user update", new.name, details)] }
         return [record(new.tickets.allSatisfy(old.tickets.contains) ? "dashboard login" : "user ticket", new.name)]
     }

@@ -21,6 +21,9 @@ public struct User: Hashable, Sendable {
     public var invitation: OneTimeSecret?
     /// Each opens one session of a dashboard. Oldest first.
     public var tickets: [OneTimeSecret] = []
+    public var login: PersonalLogin?
+    /// Sets the password once, and so replaces ``login``.
+    public var link: OneTimeSecret?
 
     public init(id: UserID, name: String) {
         self.id = id
@@ -42,7 +45,48 @@ extension User: StructMessage {
         try coder.list(8, "keys", &keys)
         try coder.field(9, "invitation", &invitation)
         try coder.list(10, "tickets", &tickets)
+        try coder.field(11, "login", &login)
+        try coder.field(12, "link", &link)
         coder.uses(.access, if: true)
+        coder.uses(.personalLogin, if: login != nil || link != nil)
+    }
+}
+
+/// The password with which a user logs in at a dashboard.
+public struct PersonalLogin: Hashable, Sendable {
+    /// Argon2id, in the text form that names its salt and costs.
+    public var passwordHash: String
+    /// Signs the tokens of the browsers that have logged in.
+    public var browserKey: [UInt8]
+    /// Random, and replaced with each change of the password or the second factor, which ends the older sessions.
+    public var stamp: UInt64
+    /// The session that made that change, and goes on.
+    public var changedBy: UInt64 = 0
+    /// The key of the second factor (RFC 6238); empty without one.
+    public var factorKey: [UInt8] = []
+    /// The time step of the last accepted code. Only later ones are accepted.
+    public var usedStep: UInt64 = 0
+    public var lastUsedAt = Timestamp.zero
+
+    public init(passwordHash: String, browserKey: [UInt8], stamp: UInt64) {
+        self.passwordHash = passwordHash
+        self.browserKey = browserKey
+        self.stamp = stamp
+    }
+}
+
+extension PersonalLogin: StructMessage {
+    public static let blank = PersonalLogin(passwordHash: "", browserKey: [], stamp: 0)
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "password_hash", &passwordHash)
+        try coder.field(2, "browser_key", &browserKey)
+        try coder.field(3, "stamp", &stamp)
+        try coder.field(4, "changed_by", &changedBy)
+        try coder.field(5, "factor_key", &factorKey)
+        try coder.field(6, "used_step", &usedStep)
+        try coder.field(7, "last_used_at", &lastUsedAt)
+        coder.uses(.personalLogin, if: true)
     }
 }
 
@@ -75,7 +119,7 @@ extension UserKey: StructMessage {
     }
 }
 
-/// An invitation or a ticket. Using it removes it from the state.
+/// An invitation, a ticket or a link. Using it removes it from the state.
 public struct OneTimeSecret: Hashable, Sendable {
     /// SHA-256 of the secret.
     public var digest: [UInt8]

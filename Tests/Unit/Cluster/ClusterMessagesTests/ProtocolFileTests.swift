@@ -102,7 +102,7 @@ import Testing
         Checked("DoorTraffic", DoorTraffic.self), Checked("ServiceTraffic", ServiceTraffic.self),
         Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
         Checked("UserKey", UserKey.self), Checked("OneTimeSecret", OneTimeSecret.self),
-        Checked("UserAuthority", UserAuthority.self),
+        Checked("UserAuthority", UserAuthority.self), Checked("PersonalLogin", PersonalLogin.self),
         Checked("Notifications", Notifications.self), Checked("Incident", Incident.self),
         Checked("NotificationReceiver", NotificationReceiver.self),
         Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
