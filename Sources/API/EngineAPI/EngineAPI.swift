@@ -69,6 +69,8 @@ public struct EngineAPI: Sendable {
     let tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)?
     /// Names the program or container that would keep the front door from a TCP port of this node.
     let doorRival: @Sendable (UInt16) async -> String?
+    /// Why this manager does not serve the dashboard with these settings; nil if it does.
+    let dashboardFault: @Sendable (ServedDashboard) -> String?
     let users: UserGate
 
     /// - Parameters:
@@ -86,6 +88,7 @@ public struct EngineAPI: Sendable {
         imageChecks: (any ImageCheckPort)? = nil,
         tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)? = nil,
         doorRival: @escaping @Sendable (UInt16) async -> String? = { _ in nil },
+        dashboardFault: @escaping @Sendable (ServedDashboard) -> String? = { _ in nil },
         appliedTables: @escaping @Sendable () -> ClusterTables? = { nil },
         curves: CurveRecorder? = nil, buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
         warn: @escaping @Sendable (String) -> Void = { _ in }, endContainers: @escaping MachineEnd,
@@ -116,6 +119,7 @@ public struct EngineAPI: Sendable {
         self.imageChecks = imageChecks
         self.tryDNSProvider = tryDNSProvider
         self.doorRival = doorRival
+        self.dashboardFault = dashboardFault
         users = UserGate(applied: appliedTables) { cluster.now() }
         self.buildKit = buildKit(self)
     }

@@ -583,6 +583,7 @@ extension ClusterTables {
     ///
     /// - Parameter id: nil for a new service.
     public func httpConflict(of spec: ServiceSpec, id: ServiceID?) -> String? {
+        if let conflict = cluster?.frontDoor.dashboardConflict(with: spec) { return conflict }
         let ports = doorPorts
         let others = spec.hasRoutes ? services.sorted : spec.port(ofDoor: ports) == nil ? [] : routedServices
         let claims = spec.httpClaims

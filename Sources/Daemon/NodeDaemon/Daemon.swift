@@ -84,6 +84,7 @@ public actor Daemon {
         try await machine.images.begin(.init(collector: collector) { [self] in await imageNeeds(of: $0) })
         let readings = MetricsAdapter(daemon: self, node: machine, state: settings.state)
         let curves = CurveRecorder(containers: machine.allContainers, metrics: readings)
+        let dashboard = DashboardKeeper(settings: settings, log: log)
         let api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
             containers: machine.allContainers, files: machine.containerFiles, networks: machine.networks,
@@ -93,7 +94,7 @@ public actor Daemon {
             backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
             notifications: NotificationSender(), imageChecks: imageChecker,
             tryDNSProvider: { try await $0.tryDNSProvider() },
-            doorRival: { [machine] in await machine.doorRival(at: $0) },
+            doorRival: { [machine] in await machine.doorRival(at: $0) }, dashboardFault: { dashboard.fault(of: $0) },
             appliedTables: { [self] in runtime?.manager?.tables }, curves: curves,
             buildKit: { api in
                 BuildKitServer(
@@ -134,6 +135,7 @@ public actor Daemon {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { [server] in try await server.run() }
                 group.addTask { try await users.run() }
+                group.addTask { [self] in try await dashboard.run { runtime } }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await forViewers.run() }
                 if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }

@@ -78,6 +78,7 @@ extension ProxyConfiguration {
         section("backend \(name)")
         // Only a reload changes the keywords of present servers, and this line causes one.
         if route.settings.usesTLS { add("description https") }
+        if route.service == ServedDashboard.name { add("timeout server \(ProxyLimits.dashboardSilenceSeconds)s") }
         addEndingRules(of: route, isTwin: isTwin)
         addCompression(of: route)
         addCookie(of: route)

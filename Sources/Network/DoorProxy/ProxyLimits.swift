@@ -49,6 +49,8 @@ package enum ProxyLimits {
     /// The time for a client to close a connection that the other side has closed.
     static let closingSeconds = 30
     static let taskSilenceSeconds = 3600
+    /// The dashboard answers a backup or a restore only when it is done.
+    static let dashboardSilenceSeconds = 24 * 3600
     static let tunnelSilenceSeconds = 24 * 3600
     /// The `Retry-After` of a maintenance page.
     static let maintenanceRetrySeconds = 60

@@ -117,6 +117,14 @@ package struct ProxyPlan: Hashable, Sendable {
         let endpoints = Dictionary(grouping: serving, by: \.serviceName)
         for case .site(let site) in orders {
             add(site, issued, ProxyPlan.preferring(endpoints[site.name] ?? []) { !unreachable.contains($0.node) })
+            let managers = ProxyPlan.preferring(site.managers) { !unreachable.contains($0) }
+            if let manager = managers.compactMap({ addresses[$0] }).first, let route = routes.last,
+                route.service == site.name
+            {
+                servers[route.backend] = [
+                    Server(address: manager, port: route.settings.port, options: ProxyPlan.poolOptions)
+                ]
+            }
         }
         addAuthServers(view, ingress: ingress.id, unreachable: unreachable)
     }

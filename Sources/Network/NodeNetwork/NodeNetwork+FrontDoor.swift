@@ -1,5 +1,6 @@
 public import ClusterModel
 import DoorProxy
+import Glibc
 import LinuxSystem
 import Primitives
 public import Telemetry
@@ -36,6 +37,11 @@ extension ClusterNetwork {
 }
 
 extension NodeNetwork {
+    /// Moves the calling thread into the namespace in which the node has its address of the ingress network.
+    public static func enterNamespace(runFolder: String) throws {
+        try Namespaces.network.enter(try File.open(NodeNamespace.path(in: runFolder), O_RDONLY))
+    }
+
     /// Returns once the proxy routes according to the current view. A proxy of an earlier run is left alone until the
     /// managers have sent one.
     func followFrontDoor(isRepair: Bool = false) async {

@@ -15,6 +15,11 @@ extension RandomObjects {
         (door.acme.dnsProvider.name, door.acme.dnsProvider.zone) = (text(), text())
         door.acme.dnsProvider.credentials = pairs()
         door.hostPorts = flag() ? FrontDoor.ports : [number(), number()]
+        if flag() { return door }
+        var dashboard = ServedDashboard()
+        for field in [\ServedDashboard.host, \.certificate, \.key, \.proof] { dashboard[keyPath: field] = text() }
+        (dashboard.port, dashboard.isOwnCertificate) = (number(), flag())
+        door.dashboard = dashboard
         return door
     }
 
@@ -34,9 +39,9 @@ extension RandomObjects {
     public mutating func httpOrder() -> HTTPOrder {
         if flag() { return .door(DoorOrder(settings: frontDoor(), isEntry: flag(), entries: list { $0.id() })) }
         if flag() { return .certificate(CertificateOrder(host: text(), pem: text())) }
-        return .site(
-            SiteOrder(
-                name: text(), labels: pairs(), secrets: pairs(), isStopped: flag(), isMeasured: flag(), isAsleep: flag()
-            ))
+        var site = SiteOrder(
+            name: text(), labels: pairs(), secrets: pairs(), isStopped: flag(), isMeasured: flag(), isAsleep: flag())
+        site.managers = list { $0.id() }
+        return .site(site)
     }
 }

@@ -88,7 +88,7 @@ extension ClusterModel.Node: UpdatableKind {
     private static func checkEntryNodes(
         giving node: Self, _ spec: NodeSpec, _ tables: ClusterTables, now: Timestamp
     ) throws(Failure) {
-        guard !tables.routedServices.isEmpty, tables.entryNodes.contains(where: { $0.status.state != .down }) else {
+        guard tables.isDoorOpen, tables.entryNodes.contains(where: { $0.status.state != .down }) else {
             return
         }
         var (changed, after) = (node, tables)

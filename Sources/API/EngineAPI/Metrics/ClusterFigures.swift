@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Orchestration
 import Primitives
 import Problems
 import Telemetry
@@ -82,7 +83,7 @@ extension Exposition {
 
     /// Adds the metrics of the front door, while it is on.
     mutating func add(frontDoorOf tables: ClusterTables, now: Timestamp, _ omitted: inout Omissions) {
-        if tables.routedServices.isEmpty { return }
+        guard tables.isDoorOpen else { return }
         let status = Docker.HTTPStatus(tables, now: now, readsTasks: false)
         var seen: Set<String> = []
         let secured = status.Routes.filter {

@@ -1,6 +1,7 @@
 import ClusterModel
 package import ClusterState
 package import DockerSchema
+import NIOSSL
 import Orchestration
 package import Primitives
 
@@ -32,6 +33,19 @@ extension Docker.HTTPStatus {
                     Routes.append(host)
                 }
             }
+        }
+        if let claim = door.dashboardSite?.httpClaims.first, let dashboard = door.dashboard {
+            var certificate = Docker.HTTPCertificate(Kind: .secret)
+            if claim.certificate == .automatic {
+                certificate = Docker.HTTPCertificate(claim, own: nil, ordered: ordered, door, tables, now: now)
+            } else {
+                let chain = try? NIOSSLCertificate.fromPEMBytes(Array(dashboard.certificate.utf8))
+                certificate.NotAfter = chain?.first?.end.rfc3339
+            }
+            var host = Docker.HTTPHost(
+                Host: dashboard.host, Path: "", Service: ServedDashboard.name, Tasks: 1, Certificate: certificate)
+            if door.hostPorts[1] != FrontDoor.ports[1] { host.PublishedPort = door.hostPorts[1] }
+            Routes.append(host)
         }
         Routes = Routes.sorted { ($0.Host, $0.Path) < ($1.Host, $1.Path) }
         let entries = Set(tables.entryNodes.map(\.id))
@@ -80,5 +94,11 @@ extension Docker.HTTPSettings {
         (AccessLog, DNSHookCNAME) = (door.hasAccessLog, acme.hookAlias.name)
         (DNSProvider, DNSZone, Ports) = (acme.dnsProvider.name, acme.dnsProvider.zone, door.hostPorts)
         Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
+        Dashboard = door.dashboard.map { stored in
+            var shown = Docker.DashboardSettings(Enabled: true)
+            if stored.host.isEmpty { shown.Port = stored.port } else { shown.Host = stored.host }
+            (shown.Certificate, shown.IsOwnCertificate) = (stored.certificate, stored.isOwnCertificate)
+            return shown
+        }
     }
 }

@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import NIOSSL
+import Orchestration
 import Primitives
 
 extension ProblemSurvey {
@@ -42,7 +43,7 @@ extension ProblemSurvey {
     }
 
     private func ofHosts() -> [Problem] {
-        if tables.routedServices.isEmpty { return [] }
+        guard tables.isDoorOpen else { return [] }
         var seen: Set<Problem.Identity> = []
         let routes = Docker.HTTPStatus(tables, now: now, readsTasks: false).Routes
         return routes.compactMap { problem(of: $0) }.filter { seen.insert($0.id).inserted }
@@ -50,8 +51,9 @@ extension ProblemSurvey {
 
     private func problem(of route: Docker.HTTPHost) -> Problem? {
         let (host, certificate) = (route.Host, route.Certificate)
-        guard let service = tables.service(named: route.Service) else { return nil }
-        let subject = Problem.Subject.host(host, stack: service.spec.stack)
+        // The dashboard's route has no service.
+        let service = tables.service(named: route.Service)
+        let subject = Problem.Subject.host(host, stack: service?.spec.stack)
         let (end, isOwn) = (certificate.NotAfter.flatMap { Timestamp(rfc3339: $0) }, certificate.Kind == .secret)
         var problem: Problem
         // An authority's certificates may last only days, which is in order while they are renewed.
@@ -59,7 +61,7 @@ extension ProblemSurvey {
             problem = Problem(
                 .certificateExpiring, end < now ? .failure : .warning, of: subject, name: host,
                 "The certificate of \(host) \(expiry(at: end))",
-                since: max(end - ProblemLimits.certificateNotice, service.meta.createdAt))
+                since: max(end - ProblemLimits.certificateNotice, service?.meta.createdAt ?? .zero))
         } else if certificate.Fault != nil {
             let isServed = end != nil && !isOwn
             problem = Problem(
@@ -70,13 +72,20 @@ extension ProblemSurvey {
             return nil
         }
         if let fault = certificate.Fault { problem.details = [.init(text: fault, outline: fault.withoutVersions)] }
-        (problem.stack, problem.services) = (service.spec.stack, [route.Service])
+        (problem.stack, problem.services) = (service?.spec.stack, service == nil ? [] : [route.Service])
         problem.remedies = [
             isOwn
                 ? Docker.Remedy(
                     "Store a new one, and name it in the route", "swarmctl", "secret", "create", "NAME", "FILE")
                 : Docker.Remedy("Once the cause is gone", "swarmctl", "http", "renew", host)
         ]
+        if isOwn, service == nil {
+            problem.remedies = [
+                Docker.Remedy(
+                    "Store a new one", "swarmctl", "dashboard", "enable", "--host", host, "--tls-cert", "FILE",
+                    "--tls-key", "FILE")
+            ]
+        }
         return problem
     }
 }

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// The cluster's settings for its HTTP proxy. The proxy runs while any service has an ``HTTPRoute``.
+/// The cluster's settings for its HTTP proxy. The proxy runs while a service or the dashboard has an ``HTTPRoute``.
 public struct FrontDoor: Hashable, Sendable {
     /// The standard ports of HTTP and HTTPS. Relays use them inside the ingress network, whatever ``hostPorts`` are.
     public static let ports: [UInt16] = [80, 443]
@@ -20,6 +20,8 @@ public struct FrontDoor: Hashable, Sendable {
     public var acme = ACMESettings()
     /// Whether entry nodes write a line for each request.
     public var hasAccessLog = false
+    /// Nil unless it is enabled.
+    public var dashboard: ServedDashboard?
     /// Empty for the standard ports.
     private var otherPorts: [UInt16] = []
 
@@ -48,6 +50,8 @@ extension FrontDoor: StructMessage {
         try coder.field(4, "acme", &acme)
         try coder.field(5, "has_access_log", &hasAccessLog)
         try coder.list(6, "other_ports", &otherPorts)
+        try coder.field(7, "dashboard", &dashboard)
+        coder.uses(.dashboardDoor, if: dashboard != nil)
         coder.uses(.doorPort, if: !otherPorts.isEmpty)
     }
 }

@@ -37,7 +37,7 @@ extension HTTPOrder: ChoiceMessage {
 
 /// Tells a node to serve the front door's ports.
 public struct DoorOrder: Hashable, Sendable {
-    /// Without the ACME secrets.
+    /// Without the ACME secrets and the dashboard.
     public var settings: FrontDoor
     /// Whether the node serves HTTP itself. Otherwise it relays connections to ``entries``.
     public var isEntry: Bool
@@ -76,6 +76,8 @@ public struct SiteOrder: Hashable, Sendable {
     /// Whether it sleeps, so that the leader must learn of a request at once.
     public var isAsleep: Bool
     public var maintenance: StackMaintenance?
+    /// The managers that serve the dashboard's site, the preferred one first; empty for a service.
+    public var managers: [NodeID] = []
 
     public init(
         name: String, labels: [String: String], secrets: [String: String] = [:], isStopped: Bool = false,
@@ -101,6 +103,7 @@ extension SiteOrder: StructMessage {
         try coder.field(5, "is_measured", &isMeasured)
         try coder.field(6, "is_asleep", &isAsleep)
         try coder.field(7, "maintenance", &maintenance)
+        try coder.ids(8, "managers", &managers)
     }
 }
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Orchestration
+import Primitives
 
 /// The front door's assignments for all nodes. They are computed once for each change, and not for each node.
 struct DoorOrders: Hashable, Sendable {
@@ -14,7 +15,7 @@ struct DoorOrders: Hashable, Sendable {
 
     init(_ tables: ClusterTables) {
         let services = tables.routedServices
-        guard !services.isEmpty, var settings = tables.cluster?.frontDoor else { return }
+        guard tables.isDoorOpen, var settings = tables.cluster?.frontDoor else { return }
         // A host that has changed from its own certificate to an ordered one keeps the former until that is there.
         var formerSecrets: [HostName: String] = [:]
         for claim in services.flatMap({ $0.previousSpec?.httpClaims ?? [] }) {
@@ -32,6 +33,8 @@ struct DoorOrders: Hashable, Sendable {
             if let stack = service.spec.stack, confined.contains(stack) { site.labels[ClusterTask.stackLabel] = stack }
             return .site(site)
         }
+        if let site = SiteOrder(dashboardOf: settings, tables) { content.append(.site(site)) }
+        settings.dashboard = nil
         var acme = ACMESettings()
         (acme.directory, acme.thumbprint) = (settings.acme.directory, settings.acme.thumbprint)
         settings.acme = acme
@@ -56,9 +59,11 @@ struct DoorOrders: Hashable, Sendable {
                 && (before.spec != after.spec || before.isAsleep != after.isAsleep
                     || before.isTestingCanary != after.isTestingCanary)
         case (.service(let service), _), (_, .service(let service)): return service.spec.hasRoutes
+        case (_, .cluster(let cluster)) where cluster.frontDoor.dashboard != nil: return true
         case _ where relay == nil: return false
         case (.node(let before), .node(let after)):
             return before.spec != after.spec || entries.contains(after.id) && before.servesHTTP != after.servesHTTP
+                || after.spec.role == .manager && before.status.state != after.status.state
         case (.certificate(let before), .certificate(let after)): return before.pem != after.pem
         case (.task, _), (_, .task), (.revision, _), (_, .revision), (.network, _), (_, .network): return false
         case (.volume, _), (_, .volume): return false
@@ -68,6 +73,17 @@ struct DoorOrders: Hashable, Sendable {
 }
 
 extension SiteOrder {
+    /// Prefers the oldest manager that is up, so that a new manager ends no session.
+    fileprivate init?(dashboardOf door: FrontDoor, _ tables: ClusterTables) {
+        guard let spec = door.dashboardSite, let dashboard = door.dashboard else { return nil }
+        self.init(
+            name: spec.name, labels: spec.labels, secrets: [spec.name: dashboard.certificate + "\n" + dashboard.key])
+        let all = tables.nodes.sorted.filter { $0.spec.role == .manager }
+            .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        let up = all.filter { $0.status.state != .down }
+        managers = (up.isEmpty ? all : up).map(\.id)
+    }
+
     fileprivate init(_ service: Service, _ tables: ClusterTables) {
         let spec = service.spec
         var secrets: [String: String] = [:]

@@ -15,6 +15,9 @@ extension ClusterTables {
         return (chosen.isEmpty ? managers : chosen).sorted { $0.id < $1.id }
     }
 
+    /// Whether any service, or the dashboard, has a host name.
+    public var isDoorOpen: Bool { !routedServices.isEmpty || cluster?.frontDoor.dashboardSite != nil }
+
     public func maintenance(ofStack name: String?) -> StackMaintenance? {
         name.flatMap { stack(named: $0)?.maintenance }
     }
@@ -22,7 +25,8 @@ extension ClusterTables {
     /// The hosts that are served with a certificate from the ACME authority, sorted.
     public var automaticHosts: [HostName] {
         guard let settings = cluster?.frontDoor else { return [] }
-        return Set(routedServices.flatMap(\.spec.httpClaims).filter(settings.ordersCertificate).map(\.host)).sorted()
+        let claims = routedServices.flatMap(\.spec.httpClaims) + (settings.dashboardSite?.httpClaims ?? [])
+        return Set(claims.filter(settings.ordersCertificate).map(\.host)).sorted()
     }
 
     /// The ``automaticHosts`` for which a certificate is ordered. The others share that of a wildcard, unless ordering

@@ -82,11 +82,8 @@ struct GitSandbox: Sendable {
         let errors = try Pipe()
         // Only a process of the pid namespace can mount its /proc. libdispatch looks its threads up there, and traps if
         // it finds another namespace's process that is just ending.
-        let command = [
-            "unshare", "--mount-proc", "--propagation=unchanged", "--",
-            setpriv, "--reuid=\(user)", "--regid=\(user)", "--clear-groups", "--no-new-privs", "--pdeathsig=KILL",
-            "--", "/proc/self/fd/3",
-        ]
+        let command =
+            ["unshare", "--mount-proc", "--propagation=unchanged", "--", setpriv] + GitSandbox.unprivileged(as: user)
         let pid = try ChildProcess.spawn(
             launcher, arguments: command + arguments, environment: variables,
             descriptors: [stdin.number, output.writing.number, errors.writing.number, program.number],
@@ -111,13 +108,23 @@ struct GitSandbox: Sendable {
         return ending
     }
 
+    /// `PATH`, and swarmd's values of the proxy variables and of these.
+    static func inheritedVariables(with names: [String] = []) -> [String] {
+        ["PATH=" + programFolders.joined(separator: ":")]
+            + (proxyVariables + names).compactMap { name in getenv(name).map { "\(name)=\(String(cString: $0))" } }
+    }
+
+    /// The arguments of `setpriv` that run descriptor 3 as this user, until the calling thread ends.
+    static func unprivileged(as user: UInt32) -> [String] {
+        [
+            "--reuid=\(user)", "--regid=\(user)", "--clear-groups", "--no-new-privs", "--pdeathsig=KILL", "--",
+            "/proc/self/fd/3",
+        ]
+    }
+
     private var variables: [String] {
-        let proxies = GitSandbox.proxyVariables.compactMap { name in
-            getenv(name).map { "\(name)=\(String(cString: $0))" }
-        }
-        let path = GitSandbox.programFolders.joined(separator: ":")
         let alternates: [String] = objects == nil ? [] : ["GIT_ALTERNATE_OBJECT_DIRECTORIES=/tmp/objects"]
-        return ["PATH=\(path)", "HOME=/tmp", "TMPDIR=\(workingFolder)", "LC_ALL=C"] + proxies + alternates
+        return GitSandbox.inheritedVariables() + ["HOME=/tmp", "TMPDIR=\(workingFolder)", "LC_ALL=C"] + alternates
             + (remote?.variables(folder: "/tmp") ?? [])
     }
 
@@ -192,7 +199,7 @@ struct GitSandbox: Sendable {
     }
 
     /// The program's process, which another thread may kill.
-    private final class Child: Sendable {
+    final class Child: Sendable {
         private let state = Mutex<(pid: Int32?, isEnded: Bool)>((nil, false))
 
         func adopt(_ pid: Int32) {

@@ -137,7 +137,28 @@ extension Docker {
         public var AccessLog: Bool?
         /// HTML by status. A request changes only the statuses that it names.
         public var Pages: [String: String]?
+        /// An answer has it only while the dashboard is enabled.
+        public var Dashboard: DashboardSettings?
 
         public init() {}
+    }
+
+    /// A request replaces all of them.
+    public struct DashboardSettings: Codable, Hashable, Sendable {
+        public var Enabled: Bool
+        /// Its name at the front door; nil if the managers serve it at ``Port``.
+        public var Host: String?
+        public var Port: UInt16?
+        /// PEM. A self-signed one does not replace another for the same host.
+        public var Certificate: String?
+        /// Only in requests.
+        public var Key: String?
+        /// Whether the certificate is the user's. Otherwise it is self-signed, and one from ACME is preferred.
+        public var IsOwnCertificate: Bool?
+        /// Only in answers: the address for browsers, and why the manager that answers does not serve it.
+        public var URL: String?
+        public var Fault: String?
+
+        public init(Enabled: Bool) { self.Enabled = Enabled }
     }
 }

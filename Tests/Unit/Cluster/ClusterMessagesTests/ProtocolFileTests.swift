@@ -96,6 +96,7 @@ import Testing
         Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
         Checked("BackupProgress", BackupProgress.self), Checked("RepositoryCheck", RepositoryCheck.self),
         Checked("FrontDoor", FrontDoor.self), Checked("ACMESettings", ACMESettings.self),
+        Checked("ServedDashboard", ServedDashboard.self),
         Checked("HostCertificate", HostCertificate.self), Checked("HTTPOrder", HTTPOrder.self),
         Checked("DoorOrder", DoorOrder.self), Checked("SiteOrder", SiteOrder.self),
         Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),

@@ -32,6 +32,14 @@ enum FrontDoorRoute: SubjectRoute {
             }
             status.Routes = status.Routes.filter { api.mayView(service: $0.Service, in: tables) }
             status.outline(for: api.caller.rights, in: tables)
+            if let dashboard = tables.cluster?.frontDoor.dashboard {
+                let own = await api.cluster.membership().address
+                let (host, port) =
+                    dashboard.host.isEmpty
+                    ? (own.contains(":") ? "[\(own)]" : own, dashboard.port) : (dashboard.host, tables.doorPorts[1])
+                status.Settings.Dashboard?.URL = "https://" + host + (port == FrontDoor.ports[1] ? "" : ":\(port)")
+                if api.caller.isAdministrator { status.Settings.Dashboard?.Fault = api.dashboardFault(dashboard) }
+            }
             if !api.caller.isAdministrator {
                 (status.Settings.DNSHook, status.Settings.ACMEEmail) = (nil, nil)
                 (status.Settings.DNSProvider, status.Settings.DNSZone) = (nil, nil)
@@ -46,7 +54,7 @@ enum FrontDoorRoute: SubjectRoute {
             return Reply.empty()
         }
         let request = try await exchange.body(Docker.HTTPSettings.self).value
-        if request.Ports != nil { try await Self.tryPorts(after: request, by: api) }
+        if request.Ports != nil || request.Dashboard != nil { try await Self.tryPorts(after: request, by: api) }
         if request.DNSProvider != nil || request.DNSZone != nil || request.DNSCredentials != nil {
             try await Self.tryProvider(after: request, by: api)
         }
@@ -61,13 +69,16 @@ enum FrontDoorRoute: SubjectRoute {
     private static func tryPorts(after request: Docker.HTTPSettings, by api: EngineAPI) async throws {
         let tables = try await api.managerTables()
         let agentPorts = Set(tables.nodes.sorted.map { $0.description?.agentPort ?? Node.usualPort })
-        for port in try cluster(after: request, in: tables).frontDoor.hostPorts {
-            // Without routes the door is closed, and its default can be restored beside another proxy.
-            if tables.routedServices.isEmpty, FrontDoor.ports.contains(port) { continue }
+        let door = try cluster(after: request, in: tables).frontDoor
+        // Without routes the door is closed, and its default can be restored beside another proxy.
+        let moved =
+            request.Ports == nil ? [] : door.hostPorts.filter { tables.isDoorOpen || !FrontDoor.ports.contains($0) }
+        for port in moved + door.newDashboardPorts(after: tables) {
             let rival = agentPorts.contains(port) ? "the cluster's nodes" : await api.doorRival(port)
             guard let rival else { continue }
-            throw Failure(
-                .alreadyExists, "nothing was changed, because port \(port) is in use by \(rival): choose another")
+            let isOfDoor = request.Ports == nil && door.hostPorts.contains(port)
+            let remedy = isOfDoor ? "stop it, or " + FrontDoor.moveRemedy : "choose another"
+            throw Failure(.alreadyExists, "nothing was changed, because port \(port) is in use by \(rival): \(remedy)")
         }
     }
 
@@ -92,6 +103,7 @@ enum FrontDoorRoute: SubjectRoute {
         var features: [StoredFeature] = stored.frontDoor.acme.dnsProvider.isSet ? [.dnsProvider] : []
         if ports != FrontDoor.ports { features.append(.doorPort) }
         if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
+        try stored.frontDoor.checkDashboard(in: tables)
         guard ports != tables.doorPorts, !tables.routedServices.isEmpty else { return stored }
         for service in tables.services.sorted {
             guard let port = service.spec.port(ofDoor: ports) else { continue }

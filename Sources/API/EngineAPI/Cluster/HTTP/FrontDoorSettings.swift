@@ -38,6 +38,9 @@ extension FrontDoor {
         }
         hasAccessLog = request.AccessLog ?? hasAccessLog
         if let ports = request.Ports { hostPorts = try Self.checked(ports: ports) }
+        if let wish = request.Dashboard {
+            dashboard = wish.Enabled ? try ServedDashboard(wish, replacing: dashboard) : nil
+        }
         try acme.mergeAuthority(request)
         try acme.mergeProvider(request)
         try acme.mergeDNS(request)
