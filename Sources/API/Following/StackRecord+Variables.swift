@@ -54,7 +54,7 @@ extension StackRecord {
             guard variables[key] != nil else {
                 throw Failure(
                     .notFound,
-                    "no variable was changed: stack \(name) has no \(key): `swarmctl stack env ls \(name)` lists them")
+                    "no variable was changed: stack \(name) has no \(key): \(Remedy.listVariables(name)) lists them")
             }
             next[key] = nil
         }
@@ -69,7 +69,7 @@ extension StackRecord {
         guard bytes <= FollowLimits.variableBytes, next.count <= FollowLimits.variables else {
             throw refusal(
                 "a stack has at most \(FollowLimits.variables) variables, with \(FollowLimits.variableBytes) bytes in all: "
-                    + "keep large values with `swarmctl secret create`")
+                    + "keep large values with \(Remedy.createSecret)")
         }
         return next
     }

@@ -31,17 +31,17 @@ extension StackSource {
                 .invalidArgument, "name the held commit by at least \(StackSource.approvalDigits) digits of its id")
         }
         guard let held = attempt, held.fault?.cause == .held else {
-            throw Failure(.failedPrecondition, "no commit of the stack is held: `swarmctl git ls` shows its state")
+            throw Failure(.failedPrecondition, "no commit of the stack is held: \(Remedy.listSources) shows its state")
         }
         guard held.commit.hasPrefix(commit.lowercased()) else {
             throw Failure(
                 .failedPrecondition,
                 "the held commit is \(held.commit.prefix(StackSource.approvalDigits)), not \(commit.debugDescription): "
-                    + "`swarmctl git inspect` shows what it would lose")
+                    + "\(Remedy.inspectSource) shows what it would lose")
         }
         if let pause {
             throw Failure(
-                .failedPrecondition, "the stack is paused (\(pause.message)): run `swarmctl git resume` first")
+                .failedPrecondition, "the stack is paused (\(pause.message)): run \(Remedy.resumeSource) first")
         }
         attempt?.approvedBy = user
         requestPoll(deploys: true, now: now)

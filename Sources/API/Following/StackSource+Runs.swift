@@ -95,7 +95,7 @@ extension StackSource {
             run.retryAt = now + FollowLimits.runBackoff.pause(after: Int(run.runs))
         } else if let returnRevision, returnRevision > 0 {
             message +=
-                "\nThe stack may be deployed in part: `swarmctl stack rollback --to \(returnRevision) STACK` undoes that."
+                "\nThe stack may be deployed in part: \(Remedy.rollBackStack(returnRevision)) undoes that."
                 + " If a new image has converted a service's data, a rollback could damage it: deploy again instead."
         }
         run.fault = SourceFault(cause, message, since: now)
@@ -139,7 +139,7 @@ extension StackSource {
         guard !isFollowed else {
             throw Failure(
                 .failedPrecondition,
-                "the stack follows a repository: push there, or have an administrator run `swarmctl git unfollow`")
+                "the stack follows a repository: push there, or have an administrator run \(Remedy.unfollowSource)")
         }
         guard GitName.isCommit(push.Commit), GitName.isBranch(push.Branch),
             (1...FollowLimits.textBytes).contains(push.ID.utf8.count)

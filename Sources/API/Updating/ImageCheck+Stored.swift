@@ -58,7 +58,7 @@ extension ImageUpdates {
                 throw Failure(.failedPrecondition, "\(image.name) cannot be updated: \(hold.reason)")
             }
             guard !runs.contains(where: { !$0.isScheduled && $0.services.contains(image.name) }) else {
-                throw Failure(.alreadyExists, "an update of \(image.name) is under way: see `swarmctl stack status`")
+                throw Failure(.alreadyExists, "an update of \(image.name) is under way: see \(Remedy.showStack)")
             }
             chosen.insert(image.name)
         }

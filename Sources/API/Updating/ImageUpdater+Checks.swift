@@ -35,7 +35,7 @@ extension ImageUpdater {
             ]
             let summary = clauses.compactMap { $0 }.joined(separator: "; ")
             var notice = ImageNotice(kind: .available, stack: key[0], image: group[0].image.tag, summary: summary)
-            let command = "swarmctl stack outdated" + (key[0].isEmpty ? "" : " \(key[0])")
+            let command = key[0].isEmpty ? Remedy.listOutdated.line() : Remedy.listOutdated.line(key[0])
             notice.lines = [(offers.isEmpty ? "See more: " : "See how to take it: ") + command]
             if let warning = major?.majorWarning { notice.lines.append(warning) }
             return notice
@@ -60,7 +60,7 @@ extension ImageUpdater {
                     ? "The registry refuses access to \($0.tag), or no longer has it."
                     : "The registry of \($0.tag) stays down, or limits requests."
             }
-            let lines = ["See why: swarmctl stack outdated \(run.stack)"] + Set(causes).sorted()
+            let lines = ["See why: \(Remedy.listOutdated.line(run.stack))"] + Set(causes).sorted()
             draft.write.notices = [
                 ImageNotice(kind: .failed, stack: run.stack, image: first.tag, summary: summary, lines: lines)
             ]

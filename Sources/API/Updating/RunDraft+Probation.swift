@@ -62,7 +62,8 @@ extension RunDraft {
             let doubts = services.compactMap { doubt(about: $0, probation) }
             if doubts.isEmpty { return conclude(.updated, success, []) }
             let summary = "\(success), but \(doubts.joined(separator: "; ")); the new image stays"
-            return conclude(.failed, summary, ["See more: swarmctl status"] + services.compactMap(tables.wayBack))
+            return conclude(
+                .failed, summary, ["See more: \(Remedy.status.line())"] + services.compactMap(tables.wayBack))
         }
         return isNew ? stored() : nil
     }
@@ -162,6 +163,6 @@ extension ClusterTables {
         let last = deployments(ofStack: stack).last { $0.changes.contains { $0.name == name } }
         guard service.imageUpdatedAt != nil, last?.cause == nil, last?.isFinished != false else { return nil }
         let caution = mayConvertData(service) ? ", unless it has converted data" : ""
-        return "\(name) keeps its new image. To go back\(caution): swarmctl service rollback \(name)"
+        return "\(name) keeps its new image. To go back\(caution): \(Remedy.rollBack.line(name))"
     }
 }

@@ -123,13 +123,13 @@ struct RunDraft {
         entry.summary = summary
         entry.clip()
         write.changes = [.create(.history(entry))]
-        return conclude(.failed, summary, ["See more: swarmctl status --since 1h"])
+        return conclude(.failed, summary, ["See more: \(Remedy.statusOfLastHour.line())"])
     }
 
     /// Nil until the deployment has ended, and the services of its rollback are back.
     mutating func settle(_ pulls: FailedPulls, _ random: inout SeededRandom) -> ImageUpdater.Step? {
         guard let id = run.deployment else { return nil }
-        let (new, status) = (run.image.withShortDigest, "swarmctl stack status --deployment \(id) \(run.stack)")
+        let (new, status) = (run.image.withShortDigest, Remedy.showDeployment.line(id, run.stack))
         guard let deployment = tables.deployments[id] else {
             return conclude(.failed, "The update of \(subject) to \(new) has ended, and its record is gone", [])
         }
@@ -159,7 +159,7 @@ struct RunDraft {
             write.changes += history.changes(in: tables) { RevisionID(using: &random) }
         }
         if hasNewImage || deployment.endsProbation { moveBaseline(after: deployment, in: history) }
-        let restore = "swarmctl stack restore \(run.stack) --at \(run.backup)"
+        let restore = Remedy.restoreStackAt.line(run.stack, run.backup)
         var lines = run.backup.isEmpty ? [] : ["To give up all writes since the update, and get its backup: \(restore)"]
         guard let cause = deployment.cause else {
             return beginProbation(after: deployment) ?? conclude(.updated, success, [])
@@ -170,7 +170,7 @@ struct RunDraft {
         } else if hasNewImage {
             summary += ", and the new image stays"
             let back = group.filter { $0.service.imageUpdatedAt != nil && !lines.isEmpty }.map(\.name)
-            lines += back.map { "Before that restore, return to the former image: swarmctl service rollback \($0)" }
+            lines += back.map { "Before that restore, return to the former image: \(Remedy.rollBack.line($0))" }
             let fates = deployment.partialRollback(in: tables)?.split(separator: "\n").dropFirst() ?? []
             lines = fates.map { String($0) } + lines
         } else if group.contains(where: { tables.isFailing($0.service, at: now) }) {
@@ -181,7 +181,7 @@ struct RunDraft {
         if verdict == .untried { lines.append("The image has not started, so the next update tries it again.") }
         let ran = newTasks.filter { $0.status.container != nil }
         let culprit = (ran.last { $0.status.state == .failed } ?? ran.last)
-            .map { ["Read its last lines: swarmctl service logs --tail 20 \($0.id)"] }
+            .map { ["Read its last lines: \(Remedy.showLastLines.line($0.id))"] }
         return conclude(.failed, summary, ["See why: \(status)"] + (culprit ?? []) + lines)
     }
 
@@ -240,7 +240,7 @@ struct RunDraft {
             guard rest.contains(image.name), image.newerDigest != nil, !run.isScheduled || image.hold == nil else {
                 return nil
             }
-            return "\(image.name) gets its new image next. To go back then: swarmctl service rollback \(image.name)"
+            return "\(image.name) gets its new image next. To go back then: \(Remedy.rollBack.line(image.name))"
         }
     }
 

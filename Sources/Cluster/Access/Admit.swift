@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 /// The refusal of a request's changes.
 public struct Inadmissible: Error, Hashable, Sendable {
@@ -80,8 +81,8 @@ private struct ChangeReview {
             guard confinement.mayEnter(job.spec) else {
                 throw refusal(
                     object,
-                    "its service has rights that the stack's deployers could not give it: `swarmctl service update --force "
-                        + "\(job.spec.labels[CommandLease.label] ?? "")` confines it, or names the exceptions that it lacks"
+                    "its service has rights that the stack's deployers could not give it: \(Remedy.restartService(job.spec.labels[CommandLease.label] ?? ""))"
+                        + " confines it, or names the exceptions that it lacks"
                 )
             }
         case (.service(let service), _):

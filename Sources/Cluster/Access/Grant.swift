@@ -62,7 +62,7 @@ public struct Grant: Hashable, Sendable {
             throw Failure(
                 .unauthenticated,
                 "the user \(name) expired at \(end.rfc3339): an administrator extends it with "
-                    + "`swarmctl user update \(name) --expires DURATION`")
+                    + "\(Remedy.extendUser(name))")
         }
         guard key.isEmpty || current.keys.contains(where: { $0.digest == key }) else {
             throw Failure(.unauthenticated, "this key of the user \(name) was removed")

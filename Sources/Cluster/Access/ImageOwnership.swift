@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 /// Decides which images a deployer may use, and which names it may give to images.
 ///
@@ -188,7 +189,7 @@ public struct ImageOwnership {
         let repository = Self.repository(of: image)
         guard !Self.isID(repository), let own = ownStack(of: repository) else {
             return "the name \(repository) belongs to none of your stacks: begin it with the stack's name, as in "
-                + "STACK/web, or ask an administrator for `swarmctl stack allow STACK --image \(repository)`"
+                + "STACK/web, or ask an administrator for \(Remedy.allowImage(repository))"
         }
         if assignees(of: repository).contains(own) || tables.cluster?.hasImages(of: repository) == true { return nil }
         var isPublic = !assignees(of: repository).isEmpty

@@ -39,7 +39,7 @@ public struct RegistryAttempts: Sendable {
             index += 1
             return
         }
-        let login = "`swarmctl login \(registry)`"
+        let login = "\(Remedy.login(registry))"
         guard let own else {
             throw Failure(
                 failure.code,
@@ -52,5 +52,5 @@ public struct RegistryAttempts: Sendable {
                 + "cluster a valid one with \(login)")
     }
 
-    private var advice: String { "renew it with `swarmctl service update --with-registry-auth \(service)`" }
+    private var advice: String { "renew it with \(Remedy.renewRegistryAccount(service))" }
 }

@@ -27,7 +27,8 @@ extension UnlockKey: CustomStringConvertible {
     public init(parsing text: String) throws(Failure) {
         guard text.hasPrefix("SWMKEY-") else {
             throw Failure(
-                .invalidArgument, "this is not an unlock key: it begins with SWMKEY-1-; `swarmctl unlock-key` prints it"
+                .invalidArgument,
+                "this is not an unlock key: it begins with SWMKEY-1-; \(Remedy.showUnlockKey) prints it"
             )
         }
         guard text.hasPrefix(UnlockKey.prefix) else {

@@ -2,9 +2,9 @@ import Primitives
 
 /// Recovery advice for unreadable files. A cluster with a quorum still has all their data.
 let remedy =
-    "`swarmctl join --renew TOKEN`, with the token of `swarmctl token manager`, makes this node a manager again with its "
-    + "containers while the other managers have a majority; if it was the only one, `swarmctl leave --force`, then "
-    + "`swarmctl restore BACKUP`"
+    "\(Remedy.rejoin), with the token of \(Remedy.showToken("manager")), makes this node a manager again with its "
+    + "containers while the other managers have a majority; if it was the only one, \(Remedy.forceLeave), then "
+    + "\(Remedy.restoreState)"
 
 func damage(_ path: String, _ offset: Int) -> Failure {
     Failure(.dataLoss, "\(path) is damaged at byte \(offset), in data that had been written completely: \(remedy)")

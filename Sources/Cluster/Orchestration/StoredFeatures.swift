@@ -24,7 +24,7 @@ extension StoredFeature {
                 .failedPrecondition,
                 "\(feature) needs version \(feature.since) on every node: " + names.joined(separator: ", ")
                     + (rest > 0 ? " and \(rest) more" : "")
-                    + ": upgrade it first, or `swarmctl node rm` one that is gone")
+                    + ": upgrade it first, or \(Remedy.removeNode) one that is gone")
         }
         return nil
     }

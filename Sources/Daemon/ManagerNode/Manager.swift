@@ -295,7 +295,7 @@ public final class Manager: Sendable {
                 throw Failure(
                     .unavailable,
                     "the cluster has no leader at the moment: too few managers can be reached; start the others, or, if they are "
-                        + "lost for good, `swarmctl recover` here" + (self.missingManagers.map { ". " + $0 } ?? ""))
+                        + "lost for good, \(Remedy.recover) here" + (self.missingManagers.map { ". " + $0 } ?? ""))
             }
         }
         try await waitUntilApplied(index, until: deadline)

@@ -12,10 +12,7 @@ import WorkerNode
 extension Daemon {
     func requireOutside() throws(Failure) {
         guard case .outside = state, try folder.read("identity/node.conf") == nil else {
-            throw Failure(
-                .unavailable,
-                "This node is already part of a swarm. Use \"swarmctl leave\" to leave this swarm and join another one."
-            )
+            throw DockerTexts.alreadyInSwarm
         }
     }
 
@@ -66,7 +63,7 @@ extension Daemon {
     /// Readmits this node with its identity and containers, after its certificate has expired, its managers have moved,
     /// or its log was lost.
     private func rejoin(_ request: JoinRequest) async throws {
-        if case .locked = state { throw Failure(.unavailable, "this manager is locked: run `swarmctl unlock` first") }
+        if case .locked = state { throw Failure(.unavailable, "this manager is locked: run \(Remedy.unlock) first") }
         guard let runtime else { throw Failure(.unavailable, "This node is not part of a swarm") }
         if await runtime.keeper.isFenced, let problem = runtime.keeper.problem { throw problem }
         let joining = try Joining(
@@ -139,10 +136,11 @@ extension Daemon {
                     throw Failure(
                         .failedPrecondition,
                         "this manager is locked, so it cannot tell the others that it leaves. Use `--force` to leave anyway, and then "
-                            + "remove it on another manager with `swarmctl node rm`")
+                            + "remove it on another manager with \(Remedy.removeNode)")
                 }
                 agent = held
-                rest = "the managers do not know that this locked one has left: remove it there with `swarmctl node rm`"
+                rest =
+                    "the managers do not know that this locked one has left: remove it there with \(Remedy.removeNode)"
             case .member(let runtime, let held, _):
                 rest = try await Leaving(runtime: runtime, isForced: force, log: daemon.log).run()
                 // A clone must not write to the copies of the node itself.

@@ -35,8 +35,8 @@ extension Daemon {
             guard manager.leaderID == nil else {
                 throw Failure(
                     .failedPrecondition,
-                    "the managers have a leader, so there is nothing to recover: remove lost managers with `swarmctl node demote` and "
-                        + "`swarmctl node rm`")
+                    "the managers have a leader, so there is nothing to recover: remove lost managers with \(Remedy.demoteNode) and "
+                        + "\(Remedy.removeNode)")
             }
             try await Clock.sleep(for: Daemon.leaderPollInterval)
         } while Clock.now < deadline
@@ -46,7 +46,7 @@ extension Daemon {
 
     private var notASurvivor: Failure {
         switch state {
-        case .locked: Failure(.failedPrecondition, "this manager is locked: run `swarmctl unlock` first")
+        case .locked: Failure(.failedPrecondition, "this manager is locked: run \(Remedy.unlock) first")
         default:
             Failure(
                 .failedPrecondition,
@@ -140,7 +140,7 @@ extension Daemon {
         throw Failure(
             .failedPrecondition,
             "a manager of the backup's swarm is still running at \(address). If that swarm has a leader, join it with this machine instead: "
-                + "`swarmctl join` with the token of `swarmctl token manager` there. Otherwise, run `systemctl stop swarm-cgroup` on its "
+                + "\(Remedy.join) with the token of \(Remedy.showToken("manager")) there. Otherwise, run `systemctl stop swarm-cgroup` on its "
                 + "managers first. It stops `swarmd`, because two swarms would control the same workers, and the containers, because their "
                 + "tasks start elsewhere. Use `--force` to restore anyway, for example if that machine is a worker now"
         )

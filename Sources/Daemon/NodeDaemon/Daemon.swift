@@ -175,7 +175,7 @@ public actor Daemon {
         case .locked(let node):
             let agent = try await pickUp(try relocated(node.membership), node.identity)
             set(.locked(node, agent))
-            log.notice("this manager is locked: `swarmctl unlock` lets it take part; its containers go on")
+            log.notice("this manager is locked: \(Remedy.unlock) lets it take part; its containers go on")
         case .open(let membership, let credentials, let keys):
             try await start(try relocated(membership), credentials, keys)
         }

@@ -118,8 +118,8 @@ final class OpenFile: Sendable {
         let (free, reserve) = (room.freeBytes, room.reservedBytes)
         guard free >= reserve + UInt64(bytes) else {
             throw FileError(
-                "this node's disk has \(size(free)) left, and images leave \(size(reserve)) free for the cluster's state (`swarmctl system df` "
-                    + "tells what takes the room, `swarmctl image prune --all` and `swarmctl system prune` free some): write",
+                "this node's disk has \(size(free)) left, and images leave \(size(reserve)) free for the cluster's state (\(Remedy.showDiskUsage) "
+                    + "tells what takes the room, \(Remedy.pruneImages) and \(Remedy.prune) free some): write",
                 path(), ENOSPC)
         }
         return Int(clamping: free - reserve - UInt64(bytes))

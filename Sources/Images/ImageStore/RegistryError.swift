@@ -27,9 +27,9 @@ struct RegistryError: Error, CustomStringConvertible {
     func failure(_ verb: String, _ reference: ImageReference) -> Failure {
         var advice = advice
         if lacksAccount {
-            let host = reference.registry == "docker.io" ? "" : " " + reference.registry
+            let login = reference.registry == "docker.io" ? Remedy.login() : Remedy.login(reference.registry)
             // Registries do not distinguish a missing image from a private one.
-            advice = "log in with `swarmctl login\(host)`" + (verb == "push" ? "" : ", or check that the image exists")
+            advice = "log in with \(login)" + (verb == "push" ? "" : ", or check that the image exists")
         }
         if let fault = certificateFault { advice = fault.advice(for: reference.registry) }
         return Failure(

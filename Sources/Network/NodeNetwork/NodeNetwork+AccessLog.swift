@@ -26,10 +26,10 @@ extension NodeNetwork {
             return "the front door is off, because no service has a host name: give one `x-http` or `--http`"
         }
         guard door.settings.hasAccessLog else {
-            return "the access log is off: turn it on with `swarmctl http set --access-log`"
+            return "the access log is off: turn it on with \(Remedy.enableAccessLog)"
         }
         if door.isEntry { return nil }
-        return "the node is no entry node, so it logs no requests: on a manager, `swarmctl http inspect` shows the "
-            + "entry nodes, and `swarmctl http logs --node NODE` the log of one"
+        return "the node is no entry node, so it logs no requests: on a manager, \(Remedy.inspectDoor) shows the "
+            + "entry nodes, and \(Remedy.showAccessLog) the log of one"
     }
 }

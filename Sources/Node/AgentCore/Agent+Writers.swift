@@ -26,14 +26,14 @@ extension Agent {
             let service = other.task.serviceName
             // A command's job cannot be updated.
             let sharing =
-                "allow both with `swarmctl service update --label-add \(WrittenStore.sharingLabel)=true \(task.serviceName)`"
+                "allow both with \(Remedy.labelService("\(WrittenStore.sharingLabel)=true", task.serviceName))"
             let choice =
                 task.spec.writtenStores.contains { task.spec.container.servesDatabase(in: $0) }
                 ? "give each database its own volume" : sharing
             let alternative = task.isOfCommand || other.task.isOfCommand ? "wait for its end" : choice
             status.error =
                 "waiting: service \(service) writes to \(name), and two writers can destroy the data. Stop it with "
-                + "`swarmctl service rm \(service)`, or \(alternative)"
+                + "\(Remedy.removeService(service)), or \(alternative)"
             status.statedCause = Cause(TaskCause.volumeHasWriter, subject: service)
             return status
         }

@@ -1,4 +1,5 @@
 import ClusterModel
+import Primitives
 
 /// A process outside of the tasks that may serve a database. `File` identifies a file by device and inode.
 public struct OutsideServer<File: Hashable & Sendable>: Sendable {
@@ -23,7 +24,7 @@ public struct OutsideServer<File: Hashable & Sendable>: Sendable {
 
     /// The end of a message about the server.
     public var advice: String {
-        let move = isOfCompose ? ". `swarmctl migrate compose` moves its project here with all data" : ""
+        let move = isOfCompose ? ". \(Remedy.migrateCompose) moves its project here with all data" : ""
         let remedy = containers.isEmpty ? "disable its unit" : "remove its container"
         return "\(move). A reboot can start a server that you have only stopped, so \(remedy)"
     }

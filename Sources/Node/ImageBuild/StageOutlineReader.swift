@@ -156,8 +156,8 @@ struct StageOutlineReader {
             guard build.request.options.allowsInsecure else {
                 throw Failure(
                     .invalidArgument,
-                    "--security=insecure gives the command all rights on the node: allow it with `swarmctl build "
-                        + "--allow security.insecure`, or with `privileged: true` under build")
+                    "--security=insecure gives the command all rights on the node: allow it with "
+                        + "\(Remedy.allowInsecureBuild), or with `privileged: true` under build")
             }
             recipe.add("security", "insecure")
         }

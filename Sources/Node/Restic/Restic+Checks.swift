@@ -30,7 +30,7 @@ extension Restic {
         for _ in 0..<ResticLimits.checkAttempts {
             let outcome = try await run(arguments, accepting: Set(0...255)) { $0.keepsOutput = false }
             if outcome.exitCode == 0 { return nil }
-            guard let damage = ResticDamage(outcome.errors) else { throw ResticFault.failure(outcome, of: repository) }
+            guard let damage = ResticDamage(outcome.errors) else { throw failure(outcome) }
             if damage.isCorruption || !damage.objects.isDisjoint(with: missing) {
                 return ResticFault.masked(damage.line, of: repository)
             }

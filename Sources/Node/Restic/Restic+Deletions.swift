@@ -29,7 +29,7 @@ extension Restic {
 
     func remove(_ ids: [String]) async throws {
         let outcome = try await runDeleting(["forget", "--"] + ids)
-        if outcome.errors.contains("unable to remove") { throw ResticFault.failure(outcome, of: repository) }
+        if outcome.errors.contains("unable to remove") { throw failure(outcome) }
     }
 
     /// Runs a command until the storage refuses a deletion, and not at all if it has refused these credentials lately.

@@ -12,12 +12,13 @@ public struct Restic: Sendable {
     /// The only entry at the top of a volume's snapshot, wherever it was read from.
     public static let dataFolder = "_data"
 
-    private static let list = "see `swarmctl volume ls --backups`"
+    private static let list = "see \(Remedy.listBackups)"
 
     private static let download =
         "put the program from https://github.com/restic/restic/releases at /usr/local/bin/restic"
 
     public let repository: BackupRepository
+    public var occasion = ResticOccasion.usual
     public var timeouts = ResticTimeouts()
     /// A listing fails if a snapshot is unreadable, which restic only skips.
     public var needsAllSnapshots = false
@@ -66,7 +67,7 @@ public struct Restic: Sendable {
     func listing() async throws -> SnapshotListing {
         let outcome = try await run(["snapshots", "--json", "--no-lock"]) { $0.stall = timeouts.open }
         // restic prints an empty list and exits with 0.
-        if outcome.errors.contains("could not load snapshots") { throw ResticFault.failure(outcome, of: repository) }
+        if outcome.errors.contains("could not load snapshots") { throw failure(outcome) }
         if needsAllSnapshots, let damage = ResticDamage(outcome.errors) {
             throw Failure(
                 .dataLoss,
@@ -262,7 +263,7 @@ public struct Restic: Sendable {
     }
 
     func snapshot(in outcome: ResticProcess.Outcome) throws(Failure) -> String {
-        guard let id = Summary(in: outcome)?.snapshot else { throw ResticFault.failure(outcome, of: repository) }
+        guard let id = Summary(in: outcome)?.snapshot else { throw failure(outcome) }
         return id
     }
 
@@ -297,7 +298,7 @@ public struct Restic: Sendable {
             let outcome = try await command.run()
             if let refusal = noteRefusal(in: outcome), command.mustDelete { throw refusal }
             if codes.contains(outcome.exitCode) { return outcome }
-            let failure = ResticFault.failure(outcome, of: repository)
+            let failure = self.failure(outcome)
             // An old version is not refused beforehand: it may work with a repository of its own time.
             if failure.code == .internal, let version = await Restic.outdatedVersion(process(["version"])) {
                 throw Failure(

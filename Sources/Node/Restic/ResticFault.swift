@@ -2,6 +2,20 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
+/// What restic runs for, which decides the remedy of a failure.
+public enum ResticOccasion: Sendable {
+    case usual
+    case newKit
+    /// The machine is in no cluster yet.
+    case recovery
+}
+
+extension Restic {
+    func failure(_ outcome: ResticProcess.Outcome) -> Failure {
+        ResticFault.failure(outcome, of: repository, on: occasion)
+    }
+}
+
 /// Turns a failed run of restic into a message. Version 0.14 has one exit code for all errors, so their texts decide.
 enum ResticFault {
     /// Newer versions retry this error of S3 for a quarter of an hour. `restic init` creates the bucket.
@@ -31,13 +45,16 @@ enum ResticFault {
 
     /// - Returns: `notFound` if the location has no repository, `unauthenticated` for a wrong password, `conflict` if
     ///   the repository is locked, `dataLoss` if it has corrupt data.
-    static func failure(_ outcome: ResticProcess.Outcome, of repository: BackupRepository) -> Failure {
+    static func failure(
+        _ outcome: ResticProcess.Outcome, of repository: BackupRepository, on occasion: ResticOccasion = .usual
+    ) -> Failure {
         let name = repository.name
         let text = outcome.errors.lowercased()
         func has(_ phrases: String...) -> Bool { phrases.contains { text.contains($0) } }
         let quote = quote(outcome.errors, of: repository)
         let detail = quote.isEmpty ? "" : " (\(quote))"
-        let addAgain = "run `swarmctl volume repository add \(name)` with"
+        let addAgain =
+            occasion == .newKit ? "run \(Remedy.createKit) again with" : "run \(Remedy.addRepository(name)) with"
         if has("no space left", "quota exceeded", "insufficient storage", "ssh_fx_no_space") {
             return Failure(
                 .resourceExhausted, "a disk is full, of the repository \(name) or of the node: make room\(detail)")
@@ -49,8 +66,9 @@ enum ResticFault {
             return Failure(
                 damage.isCorruption ? .dataLoss : .unavailable,
                 "the repository \(name) has \(damage.isCorruption ? "damaged" : "missing") data "
-                    + "(\(masked(damage.line, of: repository))): `swarmctl volume repository check` examines it, and "
-                    + "other backups may be intact")
+                    + "(\(masked(damage.line, of: repository)))"
+                    + (occasion == .recovery
+                        ? "" : ": \(Remedy.checkRepository) examines it, and other backups may be intact"))
         }
         if let limit = outcome.stalledFor {
             return Failure(

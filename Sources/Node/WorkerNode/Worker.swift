@@ -735,7 +735,7 @@ extension Worker {
                 requestDue = Clock.now + WorkerLimits.handoverInterval
             }
         } while (try? await Clock.sleep(for: WorkerLimits.handoverAnswerPoll)) != nil
-        return awaited.map { "\($0) was stopped before its replacement served: see `swarmctl service ps \($0)`" }
+        return awaited.map { "\($0) was stopped before its replacement served: see \(Remedy.listTasks($0))" }
     }
 
     func onHandover(awaited: [String]) { handoverAnswer = awaited }

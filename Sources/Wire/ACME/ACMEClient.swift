@@ -242,7 +242,7 @@ public final class ACMEClient {
         } catch {
             let problem = ConnectionProblem(error)
             let advice =
-                problem == .tls ? ": set a private authority's root with `swarmctl http set --acme-cacert`" : ""
+                problem == .tls ? ": set a private authority's root with \(Remedy.setAuthorityRoot)" : ""
             throw Failure(.unavailable, "the leader cannot reach the authority at \(url.quotable): \(problem)\(advice)")
         }
     }

@@ -52,7 +52,7 @@ public struct ACMEProblem: Decodable, Sendable, CustomStringConvertible {
             switch kind {
             case "caa": ": allow this authority in the domain's CAA records"
             case "connection": ": open port 80 of the nodes to the authority"
-            case "invalidContact", "unsupportedContact": ": set another address with `swarmctl http set --acme-email`"
+            case "invalidContact", "unsupportedContact": ": set another address with \(Remedy.setAuthorityContact)"
             case "externalAccountRequired": ": external account binding is not supported, so choose another authority"
             default: ""
             }

@@ -41,8 +41,8 @@ public enum ChallengeProbe {
         } catch {
             let problem = ConnectionProblem(error)
             if problem == .unresolved { return "\(host) does not resolve: add an A record with a node's address" }
-            return "\(host) does not answer at port 80 (\(problem)): \(advice), or use `swarmctl http set "
-                + "--acme-skip-check` if only the managers cannot reach that address"
+            return "\(host) does not answer at port 80 (\(problem)): \(advice), or use "
+                + "\(Remedy.skipDoorCheck) if only the managers cannot reach that address"
         }
     }
 

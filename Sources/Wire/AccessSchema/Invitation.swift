@@ -25,7 +25,7 @@ public struct Invitation: Hashable, Sendable, CustomStringConvertible {
     /// - Throws: ``Failure`` `invalidArgument`, which never repeats the secret.
     public init(parsing text: String) throws(Failure) {
         let parts = text.stripped.split(separator: "-", maxSplits: 4, omittingEmptySubsequences: false)
-        let advice = "copy all of what `swarmctl user add` or `swarmctl user invite` has printed"
+        let advice = "copy all of what \(Remedy.addUser) or \(Remedy.inviteUser) has printed"
         guard parts.count >= 2, parts[0] == "SWMINV" else {
             throw Failure(.invalidArgument, "this is not an invitation, which begins with SWMINV: \(advice)")
         }

@@ -82,7 +82,7 @@ struct Authorization: ServerInterceptor {
             throw RPCError(
                 code: .unauthenticated,
                 message:
-                    "node \(member.node.node) was removed from the cluster: `swarmctl leave --force` on it, then join "
+                    "node \(member.node.node) was removed from the cluster: \(Remedy.forceLeave) on it, then join "
                     + "again")
         }
     }

@@ -121,7 +121,7 @@ struct DockerfileRequest {
         case "requestid":
             // Clients match on the beginning of this message, and then try another frontend.
             throw Failure(
-                .unimplemented, "unsupported request \(value): `swarmctl build --check` finds mistakes in Dockerfiles")
+                .unimplemented, "unsupported request \(value): \(Remedy.checkDockerfile) finds mistakes in Dockerfiles")
         case "multi-platform" where ["", "false", "0"].contains(value): break
         case "contextkey", "dockerfilekey", "source": break
         default:

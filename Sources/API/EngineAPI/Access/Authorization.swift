@@ -130,8 +130,8 @@ extension EngineAPI {
             throw refuse(
                 what(), stack: standing.stack,
                 reason:
-                    "the task has rights that its stack's deployers could not give it: replace it with `swarmctl "
-                    + "service update --force SERVICE`, which names the exceptions that it lacks")
+                    "the task has rights that its stack's deployers could not give it: replace it with \(Remedy.restartService("SERVICE"))"
+                    + ", which names the exceptions that it lacks")
         }
         // A container that is inspected by its task's id also shows the task's fields.
         return local?.task?.id.description == container ? nil : local?.id

@@ -85,7 +85,7 @@ extension EngineAPI {
     func require(image name: String, _ what: @autoclosure () -> String) async throws {
         guard let reason = try await refusal(ofImage: name) else { return }
         let repository = ImageOwnership.repository(of: name)
-        let remedy = "; an administrator can allow it: swarmctl stack allow STACK --image \(repository)"
+        let remedy = "; an administrator can allow it: \(Remedy.allowImage.line(repository))"
         let isByDigest = ImageOwnership.isID(name) || name.contains("@")
         throw refuse(what(), reason: reason + (isByDigest ? "" : remedy))
     }

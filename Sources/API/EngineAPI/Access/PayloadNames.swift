@@ -87,7 +87,7 @@ extension StoredPayload {
     private static func refusal(of name: String, by api: EngineAPI) -> Failure {
         api.refuse(
             "the change",
-            reason: "the \(kind) \(name) is not the stack's: an administrator allows it with `swarmctl stack allow`")
+            reason: "the \(kind) \(name) is not the stack's: an administrator allows it with \(Remedy.allow)")
     }
 }
 

@@ -29,7 +29,7 @@ extension BackupRequests {
         do {
             try await record(.damaged(damage), of: repository)
             return ""
-        } catch { return ". `swarmctl status` may not show the damage, because storing it failed: \(error)" }
+        } catch { return ". \(Remedy.status) may not show the damage, because storing it failed: \(error)" }
     }
 
     private func record(_ finding: RepositoryFinding, of repository: BackupRepository) async throws {

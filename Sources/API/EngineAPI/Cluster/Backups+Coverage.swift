@@ -54,7 +54,7 @@ extension BackupRequests {
         var hints: [String: String] = [:]
         for (_, data, gap) in tables.undecidedData(await surveyed().scope)
         where data.services.contains(where: { $0.spec.stack == stack }) {
-            let command = Docker.Remedy("", "swarmctl", "kit", gap.takesYes ? "include" : "exclude", data.name).Command
+            let command = Docker.Remedy("", gap.takesYes ? .includeInKit : .excludeFromKit, data.name).Command
             hints[data.name] =
                 "\(data.name) is in no backup of the recovery kit, and \(gap.rawValue). Give its bind "
                 + "\(gap.takesYes ? "`x-backup: true` or " : "")`x-backup: false`, or run `\(command)`"
@@ -108,7 +108,7 @@ extension BackupRequests {
     func backUpCovered() throws -> Response {
         let (node, name) = (try Lookup.node(try query.required("node"), in: tables), try query.required("name"))
         guard let order = tables.coverage(on: node).first(where: { $0.name == name }).flatMap(tables.kitOrder) else {
-            throw Failure(.failedPrecondition, "no recovery kit backs it up: see `swarmctl kit check`")
+            throw Failure(.failedPrecondition, "no recovery kit backs it up: see \(Remedy.checkKit)")
         }
         guard node.status.state == .ready else { throw Failure(.unavailable, "its node is \(node.absence)") }
         return stream(of: order.repository) { try await port.backUp(order, on: node, progress: $0) }
@@ -131,8 +131,8 @@ extension BackupRequests {
             item.SavedAt = last?.time.rfc3339
             if data.cover == .kit, tables.cluster?.kit == nil || item.Note != nil { item.SavedBy = nil }
             if item.SavedBy != nil, last == nil, faults.isEmpty {
-                let command = data.cover == .kit ? "kit backup" : "volume backup \(node.hostname)/\(name)"
-                answer.Problems.append("\(name) on \(node.hostname) has no backup: run `swarmctl \(command)`")
+                let command = data.cover == .kit ? Remedy.backUpKit() : Remedy.backUpVolume("\(node.hostname)/\(name)")
+                answer.Problems.append("\(name) on \(node.hostname) has no backup: run \(command)")
             }
             if data.cover == .sealed, let manifest {
                 // A recovery puts the files of all machines on its first one.
@@ -142,7 +142,7 @@ extension BackupRequests {
                 (item.SavedBy, item.SavedAt) = ("kit", isSaved ? manifest.savedAt.rfc3339 : nil)
                 if !isSaved {
                     answer.Problems.append(
-                        "\(name) on \(node.hostname) is not in the saved state: run `swarmctl kit backup`")
+                        "\(name) on \(node.hostname) is not in the saved state: run \(Remedy.backUpKit)")
                 }
             }
             answer.Items.append(item)
@@ -175,7 +175,7 @@ extension BackupRequests {
             }
             if isCurrent == false {
                 answer.Problems.append(
-                    "the file is not the cluster's present kit, and does not open its new backups: run `swarmctl kit create`"
+                    "the file is not the cluster's present kit, and does not open its new backups: run \(Remedy.createKit)"
                 )
             }
             do {
@@ -187,10 +187,10 @@ extension BackupRequests {
             } else if !kit.status.fault.isEmpty {
                 answer.Problems.append("the state cannot be saved: \(kit.status.fault)")
             } else if kit.status.isOverdue(at: api.cluster.now()) {
-                answer.Problems.append("the backup of the state is overdue: run `swarmctl kit backup`")
+                answer.Problems.append("the backup of the state is overdue: run \(Remedy.backUpKit)")
             }
         } else {
-            answer.Problems.append("the cluster has no recovery kit: run `swarmctl kit create FILE --to REPOSITORY`")
+            answer.Problems.append("the cluster has no recovery kit: run \(Remedy.createKitTo("REPOSITORY"))")
             do {
                 if let file { answer.VerifiedAt = try await port.verify(file).savedAt.rfc3339 }
             } catch { answer.Problems.append("the file opens no saved state: \(error)") }
@@ -207,7 +207,7 @@ extension BackupRequests {
         for (index, item) in answer.Items.enumerated() where cluster.kit != nil {
             answer.Items[index].SavedBy = "kit"
             if manifest != nil, item.SavedAt == nil {
-                answer.Problems.append("\(item.Name) is not in the saved state: run `swarmctl kit backup`")
+                answer.Problems.append("\(item.Name) is not in the saved state: run \(Remedy.backUpKit)")
             }
         }
         return (answer, manifest)

@@ -79,13 +79,10 @@ extension BackupRequests {
     private func exists(_ repository: BackupRepository, usesMachineRole: Bool) async throws -> Bool {
         let name = repository.name
         do {
-            try await port.open(repository, usesMachineRole: usesMachineRole)
+            try await port.open(repository, usesMachineRole: usesMachineRole, isForKit: true)
             return true
         } catch let failure as Failure where failure.code == .unauthenticated {
             throw Failure(.invalidArgument, "\(name) is an existing repository: give its password in RESTIC_PASSWORD")
-        } catch let failure as Failure where failure.code == .permissionDenied {
-            throw Failure(
-                failure.code, failure.message.replacing("volume repository add \(name)`", with: "kit create` again"))
         } catch let failure as Failure where failure.code == .notFound {
             // An unmounted folder must not become a second repository.
             if tables.cluster?.repository(at: name) == nil, tables.cluster?.stateRepository?.name != name {
@@ -131,7 +128,7 @@ extension BackupRequests {
     func saveState() throws -> Response {
         try tables.refuseInDrill("saves no state")
         guard let repository = tables.cluster?.stateRepository else {
-            throw Failure(.failedPrecondition, "the cluster has no recovery kit: run `swarmctl kit create`")
+            throw Failure(.failedPrecondition, "the cluster has no recovery kit: run \(Remedy.createKit)")
         }
         return stream(of: repository) { progress in
             var line = Docker.BackupLine()

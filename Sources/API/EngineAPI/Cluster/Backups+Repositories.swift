@@ -43,7 +43,7 @@ extension BackupRequests {
         _ = try tables.clusterAdding(repository)
         var outcome = Docker.RepositoryAdded.Outcome.opened
         do {
-            try await port.open(repository, usesMachineRole: request.MachineRole ?? false)
+            try await port.open(repository, usesMachineRole: request.MachineRole ?? false, isForKit: false)
         } catch let failure as Failure where failure.code == .unauthenticated && password == nil {
             throw Failure(.invalidArgument, "\(name) is an existing repository: give its password in RESTIC_PASSWORD")
         } catch let failure as Failure where failure.code == .notFound {
@@ -51,7 +51,7 @@ extension BackupRequests {
             guard known == nil else {
                 throw Failure(
                     .failedPrecondition,
-                    "\(failure.message); to begin anew, run `swarmctl volume repository rm \(name)` first")
+                    "\(failure.message); to begin anew, run \(Remedy.removeRepository(name)) first")
             }
             if password == nil { return try Reply.json(Docker.RepositoryAdded(Name: name, Status: .missing)) }
             try await port.create(repository)
@@ -67,7 +67,7 @@ extension BackupRequests {
             Docker.RepositoryCreate(old) != Docker.RepositoryCreate(repository)
         {
             added.Hint =
-                "the recovery kit has the earlier credentials: renew it with `swarmctl kit create FILE --to \(name)`"
+                "the recovery kit has the earlier credentials: renew it with \(Remedy.createKitTo(name))"
         }
         var hints = [added.Hint].compactMap { $0 } + hints
         // Any other repository may be added only to restore from it.

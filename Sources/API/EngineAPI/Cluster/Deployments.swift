@@ -148,7 +148,7 @@ extension EngineAPI {
         var view = view(of: deployment, in: DeploymentQueue(ofStack: deployment.stack, in: tables), tables)
         (view.Steps, view.Warnings, view.Log) = ([], nil, nil)
         if deployment.phase == .rollingBack, deployment.client == .detached {
-            view.Message = "the leader rolls it back, and `swarmctl stack wait \(deployment.stack)` tells the outcome"
+            view.Message = "the leader rolls it back, and \(Remedy.waitForStack(deployment.stack)) tells the outcome"
         }
         view.Events = deployment.events.enumerated().dropFirst(count).map { index, event in
             var event = event

@@ -1,14 +1,10 @@
-import Primitives
+package import Primitives
 
 /// Docker's error messages for a node that cannot serve cluster requests. Clients match on these texts.
-enum DockerTexts {
+package enum DockerTexts {
     static func refusal(of membership: SwarmMembership) -> Failure? {
         switch membership.state {
-        case .inactive:
-            Failure(
-                .unavailable,
-                "This node is not a swarm manager. Use \"swarmctl init\" or \"swarmctl join\" to connect this node to "
-                    + "swarm and try again.")
+        case .inactive: notAManager
         case .pending:
             Failure(
                 .unavailable,
@@ -16,7 +12,7 @@ enum DockerTexts {
         case .locked:
             Failure(
                 .unavailable,
-                "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"swarmctl unlock\" to "
+                "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"\(Remedy.unlock.line())\" to "
                     + "unlock it.")
         case .error where membership.isSuspended:
             Failure(.unavailable, "This manager is suspended" + reason(membership))
@@ -31,15 +27,20 @@ enum DockerTexts {
         }
     }
 
-    static let notInSwarm = Failure(.unavailable, "This node is not part of a swarm")
-    static let alreadyInSwarm = Failure(
+    package static let notAManager = Failure(
         .unavailable,
-        "This node is already part of a swarm. Use \"swarmctl leave\" to leave this swarm and join another one.")
+        "This node is not a swarm manager. Use \"\(Remedy.initialize.line())\" or \"\(Remedy.join.line())\" to connect this node to "
+            + "swarm and try again.")
+    static let notInSwarm = Failure(.unavailable, "This node is not part of a swarm")
+    package static let alreadyInSwarm = Failure(
+        .unavailable,
+        "This node is already part of a swarm. Use \"\(Remedy.leave.line())\" to leave this swarm and join another one."
+    )
 
     static let expiredInSwarm = Failure(
         .unavailable,
         alreadyInSwarm.message
-            + " Its certificate has expired: \"swarmctl join --renew TOKEN\" brings it back into this "
+            + " Its certificate has expired: \"\(Remedy.rejoin.line())\" brings it back into this "
             + "one, with its tasks.")
 
     private static func reason(_ membership: SwarmMembership) -> String {

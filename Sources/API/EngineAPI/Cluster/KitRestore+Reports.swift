@@ -54,9 +54,7 @@ extension ClusterTables {
         var steps: [Docker.Remedy] = []
         func add(_ purpose: String, _ commands: [[String]] = []) {
             var step = Docker.Remedy(purpose)
-            step.Command = commands.map { words in
-                (["swarmctl"] + words).map { Docker.Remedy("", $0).Command }.joined(separator: " ")
-            }.joined(separator: "\n")
+            step.Command = commands.map { Docker.Remedy("", words: $0).Command }.joined(separator: "\n")
             steps.append(step)
         }
         let hosts = Set(routedServices.flatMap(\.spec.httpClaims).map(\.host.description)).sorted()
@@ -71,13 +69,13 @@ extension ClusterTables {
             let names = absent.map { "\($0.hostname) (\($0.spec.role))" }.joined(separator: ", ")
             add(
                 "Join machines in place of \(names). With the same host name, each gets its labels, and the data that waits for it",
-                Set(absent.map { "\($0.spec.role)" }).sorted().map { ["token", $0] })
+                Set(absent.map { "\($0.spec.role)" }).sorted().map { Remedy.showToken.words([$0]) })
         }
         let commands = commands(toRunAllOn: first)
         if !commands.isEmpty {
             add("To run the services that fit no node on \(first.hostname), with their data", commands)
         }
-        let again = ["restore", "--kit", "FILE"] + (recovery.isDrill ? ["--drill"] : [])
+        let again = Remedy.restoreFromKit.words(["FILE"]) + (recovery.isDrill ? ["--drill"] : [])
         if lostData.contains(where: \.isReserved) {
             add("To restore the data of --keep-for on the present nodes", [again])
         }
@@ -87,8 +85,10 @@ extension ClusterTables {
                 "To go on without the data that the present nodes cannot take, which stays in its repository",
                 [again + stuck.flatMap { ["--without", $0.title] }])
         }
-        if cluster.unlockKey != nil { add("Note the key that this manager needs after a restart", [["unlock-key"]]) }
-        if recovery.isDrill { add("End the drill when you have checked the data", [["leave", "--force"]]) }
+        if cluster.unlockKey != nil {
+            add("Note the key that this manager needs after a restart", [Remedy.showUnlockKey.words()])
+        }
+        if recovery.isDrill { add("End the drill when you have checked the data", [Remedy.forceLeave.words()]) }
         return steps
     }
 }

@@ -63,7 +63,7 @@ extension EngineAPI {
                         .alreadyExists,
                         other.isRemoved
                             ? "tasks of the removed ingress network (\(other.id)) are still stopping: try again in a moment, or "
-                                + "remove lost nodes with `swarmctl node rm`"
+                                + "remove lost nodes with \(Remedy.removeNode)"
                             : "ingress network (\(other.id)) is already present")
                 }
                 if other.isRemoved { continue }

@@ -145,8 +145,8 @@ extension ClusterModel.Node: UpdatableKind {
             .failedPrecondition,
             "promoting \(node.hostname) would stop \(names.prefix(namedServices).joined(separator: ", "))\(rest): confined "
                 + "tasks do not run on managers, and these have their volumes on this node or no other worker. Move them "
-                + "to another worker, or let them run on managers with `swarmctl stack allow STACK --managers` and "
-                + "`swarmctl service update --force SERVICE`. To promote it anyway, drain it first")
+                + "to another worker, or let them run on managers with \(Remedy.allowManagers) and "
+                + "\(Remedy.restartService("SERVICE")). To promote it anyway, drain it first")
     }
 
     /// Rejects demoting the last manager. The leader checks whether the remaining managers have a quorum, since it

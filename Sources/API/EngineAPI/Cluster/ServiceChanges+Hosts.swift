@@ -1,4 +1,5 @@
 import ClusterModel
+import Primitives
 
 extension ServiceChanges {
     /// Warns of the host names that an update takes from a service.
@@ -11,7 +12,7 @@ extension ServiceChanges {
         let text = "service \(spec.name) no longer serves \(lost.map(\.description).joined(separator: ", "))"
         guard kept.isEmpty, spec.labels[ClusterTask.stackLabel] != nil else { return [text] }
         return [
-            text + ". `docker stack deploy` drops x-http: if the file has it, deploy with `swarmctl stack deploy`, or "
+            text + ". `docker stack deploy` drops x-http: if the file has it, deploy with \(Remedy.deployStack), or "
                 + "write the label \(HTTPRoute.label) below deploy.labels"
         ]
     }

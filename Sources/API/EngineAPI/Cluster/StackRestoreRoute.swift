@@ -115,8 +115,8 @@ extension Docker.Remedy {
             guard let former = tables.formerImage(of: service, at: data) else { return }
             let (name, image) = (service.spec.name, service.spec.task.container.image)
             steps[name] = Docker.Remedy(
-                "The image of \(name) has changed since the backup, to \(image). To run the former one",
-                "swarmctl", "service", "update", "--image", former, name)
+                "The image of \(name) has changed since the backup, to \(image). To run the former one", .setImage,
+                former, name)
         }
     }
 }
@@ -147,7 +147,7 @@ extension Docker.StackRestoreReport {
         case (.swapping, _): return "Swapping its data"
         case (.reverting, let title?):
             return "Taking back \(title), because of \(restore.fault). The stack waits for that: "
-                + "`swarmctl stack restore \(stack) --undo --force` starts it on mixed data"
+                + "\(Remedy.forceUndoRestore(stack)) starts it on mixed data"
         case (.reverting, nil), (.discarding, _): return "Cleaning up"
         case (.done, _): return "Restored the data of stack \(stack)"
         case (.failed, _):

@@ -38,7 +38,7 @@ enum StackStopRoute: SubjectRoute {
 
     private static func checkServices(of name: String, in tables: ClusterTables) throws(Failure) {
         guard tables.services(ofStack: name).isEmpty else { return }
-        throw Failure(.notFound, "stack \(name) not found: `swarmctl stack ls` shows the stacks")
+        throw Failure(.notFound, "stack \(name) not found: \(Remedy.listStacks) shows the stacks")
     }
 }
 

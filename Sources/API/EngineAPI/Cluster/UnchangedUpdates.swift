@@ -42,7 +42,7 @@ extension EngineAPI {
         }
         return [
             "image \(image) was sent without a digest, so nodes that have this tag do not pull a newer image. To deploy "
-                + "the registry's image, name its digest, or run `swarmctl service update --image \(image) \(new.name)`"
+                + "the registry's image, name its digest, or run \(Remedy.setImage(image, new.name))"
         ]
     }
 }

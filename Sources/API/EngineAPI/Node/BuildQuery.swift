@@ -10,7 +10,7 @@ extension BuildOrder {
         let query = exchange.query
         let outputs = hasSession ? [] : ["outputs"]
         for name in outputs + ["cgroupparent"] where !["", "[]", "null"].contains(query[name] ?? "") {
-            throw Failure(.unimplemented, "\(name) is not supported: use `swarmctl build --output`")
+            throw Failure(.unimplemented, "\(name) is not supported: use \(Remedy.exportBuild)")
         }
         if query.flag("squash") { throw Failure(.unimplemented, "squash is not supported: use several stages") }
         var options = BuildOptions()

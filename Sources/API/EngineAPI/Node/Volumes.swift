@@ -143,7 +143,7 @@ extension EngineAPI {
         }
         switch claims {
         case .named(let names):
-            keep("kept, since they may have the newest data of a volume (`swarmctl volume rm` removes them)") {
+            keep("kept, since they may have the newest data of a volume (\(Remedy.removeVolume) removes them)") {
                 volume in
                 guard let former = volume.asideOf else { return false }
                 // Until the node's next report, the managers know it by its former name.

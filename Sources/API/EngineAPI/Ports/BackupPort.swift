@@ -9,7 +9,7 @@ public protocol BackupPort: Sendable {
     /// Validates the repository and checks that its credentials open it.
     ///
     /// - Throws: `notFound` if the location has no repository, `unauthenticated` for a wrong password.
-    func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws
+    func open(_ repository: BackupRepository, usesMachineRole: Bool, isForKit: Bool) async throws
     func create(_ repository: BackupRepository) async throws
     /// An SFTP repository with the login that ssh takes from this node's files; nil if it takes none, or none works alone.
     func standalone(_ repository: BackupRepository) async throws -> BackupRepository?

@@ -36,7 +36,7 @@ extension EngineAPI {
         case .service(let service) where takesName:
             let full = service.spec.name
             guard let task = tables.shownTask(of: service), let container = task.status.container else {
-                throw Failure(.notFound, "\(name) has no container now: `swarmctl service ps \(full)` shows why")
+                throw Failure(.notFound, "\(name) has no container now: \(Remedy.listTasks(full)) shows why")
             }
             guard action == "json", full == name else { return .container(id: container.containerID) }
             return try await inspection(of: service, task, container, tables)
@@ -44,9 +44,9 @@ extension EngineAPI {
             let full = service.spec.name
             let advice =
                 switch action {
-                case "restart": "`swarmctl service update --force \(full)` restarts it"
-                case "stop" where service.spec.mode.kind == .replicated: "`swarmctl service scale \(full)=0` stops it"
-                case "start" where service.spec.mode == .replicated(0): "`swarmctl service scale \(full)=1` starts it"
+                case "restart": "\(Remedy.restartService(full)) restarts it"
+                case "stop" where service.spec.mode.kind == .replicated: "\(Remedy.scale(full, 0)) stops it"
+                case "start" where service.spec.mode == .replicated(0): "\(Remedy.scale(full, 1)) starts it"
                 default: "its task is \(tables.taskName(of: service))"
                 }
             throw Failure(.notFound, "No such container: \(name) is the container_name of service \(full): \(advice)")

@@ -271,7 +271,8 @@ extension EngineAPI {
         let tables = try await managerTables()
         if await cluster.membership().nodeID?.description == id { return nil }
         guard NodeID(id).flatMap({ tables.nodes[$0] })?.manager != nil, let place = await port.place(ofNode: id) else {
-            throw Failure(.invalidArgument, "node: \"\(id)\" is not the ID of a manager: `swarmctl node ls` lists them")
+            throw Failure(
+                .invalidArgument, "node: \"\(id)\" is not the ID of a manager: \(Remedy.listNodes) lists them")
         }
         return place
     }

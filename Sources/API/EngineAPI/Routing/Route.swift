@@ -91,7 +91,8 @@ enum Route: Sendable {
             Failure(
                 .notFound,
                 "no such volume: \(path[1])/\(path[2]): this command takes only the names of this node's volumes. Run "
-                    + "`swarmctl volume \(method == .get ? "inspect" : "rm") \(path[2])` on the node \(path[1])")
+                    + "\(method == .get ? Remedy.inspectVolume(path[2]) : Remedy.removeVolume(path[2])) on the node \(path[1])"
+            )
         default: Failure.unknownRoute
         }
     }

@@ -66,7 +66,7 @@ enum SourceRoute: SubjectRoute {
                 if let pause = source.pause {
                     throw Failure(
                         .failedPrecondition,
-                        "stack \(name) is paused (\(pause.message)): run `swarmctl git resume \(name)`")
+                        "stack \(name) is paused (\(pause.message)): run \(Remedy.resumeSource(name))")
                 }
                 source.requestPoll(deploys: exchange.query.flag("deploy"), now: now)
             }
@@ -143,7 +143,7 @@ extension EngineAPI {
     }
 
     private static func noSource(_ name: String) -> Failure {
-        Failure(.notFound, "stack \(name) is not deployed from git: `swarmctl git ls` lists those that are")
+        Failure(.notFound, "stack \(name) is not deployed from git: \(Remedy.listSources) lists those that are")
     }
 
     // MARK: Writing

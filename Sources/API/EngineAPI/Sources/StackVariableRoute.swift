@@ -84,6 +84,6 @@ extension EngineAPI {
         throw Failure(
             .failedPrecondition,
             "a deployer stores variables for up to \(FollowLimits.stacksWithVariables) stacks: remove those of a former "
-                + "one with `swarmctl stack env rm --all STACK`")
+                + "one with \(Remedy.removeVariables)")
     }
 }

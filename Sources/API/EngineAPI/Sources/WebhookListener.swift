@@ -62,7 +62,7 @@ final class Webhooks: Sendable {
         // Comparing digests takes a time that tells nothing about the secret.
         guard path.count == 3 || deploys, path[0] == "hooks", let known = secret(path[1]),
             SHA256.hash(data: Array(known.utf8)) == SHA256.hash(data: Array(path[2].utf8))
-        else { return Webhooks.text(.notFound, "no such webhook on this node: `swarmctl git inspect` has its path") }
+        else { return Webhooks.text(.notFound, "no such webhook on this node: \(Remedy.inspectSource) has its path") }
         guard request.method == .post else { return Response(status: .methodNotAllowed, headers: [.allow: "POST"]) }
         do {
             // After `Connection: close`, the server reads no further, and the sender of a large body would time out.

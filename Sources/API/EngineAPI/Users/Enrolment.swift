@@ -70,7 +70,7 @@ private struct Stranger: Sendable {
         default:
             throw Failure(
                 .unauthenticated,
-                "this address needs a user's certificate: `swarmctl context add NAME INVITATION` gets one")
+                "this address needs a user's certificate: \(Remedy.addContext) gets one")
         }
     }
 
@@ -86,7 +86,7 @@ private struct Stranger: Sendable {
                 throw Failure(
                     .unauthenticated,
                     "the invitation was used or replaced, or has expired: an administrator prints a new one with "
-                        + "`swarmctl user invite NAME`")
+                        + "\(Remedy.inviteUser("NAME"))")
             }
             return (user, authority)
         }

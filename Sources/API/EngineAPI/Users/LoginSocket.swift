@@ -149,7 +149,7 @@ final class LoginSocket: Sendable {
                 return (user, try Grant(user, key: ticket.key, at: now))
             }
             throw Failure(
-                .unauthenticated, "the ticket was used or has expired: `swarmctl user ticket` prints a new one")
+                .unauthenticated, "the ticket was used or has expired: \(Remedy.issueTicket) prints a new one")
         }
         var (_, grant) = try holder(in: try await api.managerTables())
         grant.isOfDashboard = true

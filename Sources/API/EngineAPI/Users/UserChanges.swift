@@ -76,7 +76,7 @@ extension User {
         }
         if let missing = removing.first(where: { !known.contains($0) }) {
             throw Failure(
-                .invalidArgument, "\(name) has no such pattern \"\(missing)\": `swarmctl user ls` lists them")
+                .invalidArgument, "\(name) has no such pattern \"\(missing)\": \(Remedy.listUsers) lists them")
         }
         let result = Set(known).subtracting(removing).union(adding).sorted()
         guard result.count <= UserLimits.patternsPerUser else {
@@ -89,7 +89,7 @@ extension User {
         guard let digest = KeyFingerprint.digest(of: fingerprint), keys.contains(where: { $0.digest == digest }) else {
             throw Failure(
                 .invalidArgument,
-                "\(name) has no key with the fingerprint \(fingerprint): `swarmctl user inspect \(name)` lists them")
+                "\(name) has no key with the fingerprint \(fingerprint): \(Remedy.inspectUser(name)) lists them")
         }
         keys.removeAll { $0.digest == digest }
         tickets.removeAll { $0.key == digest }
@@ -108,7 +108,7 @@ extension User {
             throw Failure(
                 .failedPrecondition,
                 "\(name) has \(UserLimits.keysPerUser) keys, which is the limit: remove one with "
-                    + "`swarmctl user update \(name) --key-rm FINGERPRINT`")
+                    + "\(Remedy.removeUserKey(name))")
         }
         var key = key
         key.comment = key.comment.shortened(toScalars: UserLimits.commentScalars)

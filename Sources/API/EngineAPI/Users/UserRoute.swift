@@ -79,7 +79,7 @@ enum CallerRoute: SubjectRoute {
                 throw Failure(
                     .failedPrecondition,
                     "\(api.caller.author.name) is not a user of the cluster: an administrator gets a user's ticket with "
-                        + "`swarmctl user ticket NAME`")
+                        + "\(Remedy.issueTicket("NAME"))")
             }
             guard !grant.isOfDashboard else {
                 throw Failure(.permissionDenied, "a ticket's session gets no further ticket: use a key")
@@ -93,7 +93,7 @@ enum CallerRoute: SubjectRoute {
 extension ClusterTables {
     fileprivate func existingUser(_ name: String) throws(Failure) -> User {
         guard let user = user(named: name) else {
-            throw Failure(.notFound, "user \(name) not found: `swarmctl user ls` lists the users")
+            throw Failure(.notFound, "user \(name) not found: \(Remedy.listUsers) lists the users")
         }
         return user
     }
@@ -171,7 +171,7 @@ extension EngineAPI {
         guard tables.user(named: name) == nil else {
             throw Failure(
                 .alreadyExists,
-                "user \(name) already exists: `swarmctl user update` changes it, `swarmctl user invite` adds a machine")
+                "user \(name) already exists: \(Remedy.updateUser) changes it, \(Remedy.inviteUser) adds a machine")
         }
         guard tables.users.count < UserLimits.users else {
             throw Failure(.failedPrecondition, "the cluster has \(UserLimits.users) users, which is the limit")

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
+import Primitives
 
 extension Advice {
     /// Services whose living tasks have hit a limit, or turn visitors away.
@@ -22,13 +23,9 @@ extension Advice {
                         details: task.texts(of: finding.union(.lostVisitors)),
                         remedies: [remedy], stack: service.spec.stack))
             }
-            func raise(_ option: String, _ value: String) -> Docker.Remedy {
-                Docker.Remedy("If its limit is too low", "swarmctl", "service", "update", option, value, name)
-            }
-            add(.memoryKill, .memoryKill, "A task of \(name) has run out of memory", raise("--limit-memory", "SIZE"))
-            add(
-                .refusedFork, .refusedFork, "A task of \(name) has run out of processes", raise("--limit-pids", "COUNT")
-            )
+            func raise(_ limit: Remedy) -> Docker.Remedy { Docker.Remedy("If its limit is too low", limit, name) }
+            add(.memoryKill, .memoryKill, "A task of \(name) has run out of memory", raise(.limitMemory))
+            add(.refusedFork, .refusedFork, "A task of \(name) has run out of processes", raise(.limitProcesses))
             add(
                 [.refusedHost, .lostVisitors], .refusedHost, "\(name) refuses the visitors of its previous version",
                 service.logRemedy)

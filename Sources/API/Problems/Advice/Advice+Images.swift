@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Primitives
 import Updating
 
 extension Advice {
@@ -8,13 +9,13 @@ extension Advice {
     static func newerImages(in tables: ClusterTables) -> [Advice] {
         let images = tables.imageUpdates.images.compactMap { tables.service(named: $0.service) }
             .compactMap { WatchedImage($0, in: tables) }
-        let all = Docker.Remedy("See more", "swarmctl", "stack", "outdated")
+        let all = Docker.Remedy("See more", .listOutdated)
         return Dictionary(grouping: images) { $0.service.spec.stack ?? $0.name }.flatMap { subject, own -> [Advice] in
             let stack = own[0].service.spec.stack
             func advice(_ kind: Kind, _ summary: String, _ detail: (WatchedImage) -> String?) -> Advice? {
                 var advice = Advice(kind: kind, subject: subject, summary: summary)
                 (advice.stack, advice.details) = (stack, own.compactMap(detail))
-                advice.remedies = [stack.map { Docker.Remedy("See more", "swarmctl", "stack", "outdated", $0) } ?? all]
+                advice.remedies = [stack.map { Docker.Remedy("See more", .listOutdated, $0) } ?? all]
                 return advice.details.isEmpty ? nil : advice
             }
             let moved = advice(.newerImage, "Tags of \(subject) have newer images") {

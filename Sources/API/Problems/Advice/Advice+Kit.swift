@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
+import Primitives
 import Recovering
 import Updating
 
@@ -17,7 +18,7 @@ extension Advice {
             "A lost disk or a bad update would cost the data of \(names.joined(separator: ", ")).",
             "If a database needs no backup, write `x-backup: false` at its volume or service.",
         ]
-        advice.remedies = [Docker.Remedy("Back up all data", "swarmctl", "kit", "create", "FILE", "--to", "REPOSITORY")]
+        advice.remedies = [Docker.Remedy("Back up all data", .createKitTo, "REPOSITORY")]
         return [advice]
     }
 
@@ -40,9 +41,9 @@ extension Advice {
             var advice = Advice(kind: .unsavedData, subject: name, summary: "\(name) on \(nodes) is in no backup")
             advice.details = ["It is used by \(users), and \(places[0].gap.rawValue)."]
             if places[0].gap.takesYes {
-                advice.remedies = [Docker.Remedy("Back it up", "swarmctl", "kit", "include", name)]
+                advice.remedies = [Docker.Remedy("Back it up", .includeInKit, name)]
             }
-            advice.remedies.append(Docker.Remedy("If it needs no backup", "swarmctl", "kit", "exclude", name))
+            advice.remedies.append(Docker.Remedy("If it needs no backup", .excludeFromKit, name))
             // The details must not tell a stack's users of other stacks.
             let stacks = Set(places.flatMap(\.data.services).map(\.spec.stack))
             if stacks.count == 1, places.allSatisfy(\.data.containers.isEmpty) { advice.stack = stacks.first ?? nil }

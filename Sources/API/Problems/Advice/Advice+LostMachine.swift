@@ -23,8 +23,7 @@ extension Advice {
             kind: .twoManagers, subject: "cluster", summary: "With two managers, the loss of either leaves no leader")
         advice.details = ["Running tasks would go on, but none would be replaced. A majority of two is two."]
         advice.remedies = [
-            Docker.Remedy(
-                "Add a third manager, or keep one", "swarmctl", "node", "demote", newer.argument(among: nodes))
+            Docker.Remedy("Add a third manager, or keep one", .demoteNode, newer.argument(among: nodes))
         ]
         return [advice]
     }
@@ -59,7 +58,7 @@ extension Advice {
             return Advice(
                 kind: .oneNode, subject: name,
                 summary: "All replicas of \(name) run on \(tables.shownName(of: node)), and would stop with it",
-                remedies: [Docker.Remedy("To spread them", "swarmctl", "service", "rebalance", name)],
+                remedies: [Docker.Remedy("To spread them", .rebalance, name)],
                 stack: service.spec.stack)
         }
     }

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Primitives
 
 extension Advice {
     static func localRepositories(in tables: ClusterTables) -> [Advice] {
@@ -17,7 +18,7 @@ extension Advice {
                 "The backups would be lost with the data. Move the repository to another disk or a share, and mount that at "
                     + "its path; or back up to another machine."
             ]
-            advice.remedies = [Docker.Remedy("See the repositories", "swarmctl", "volume", "repository", "ls")]
+            advice.remedies = [Docker.Remedy("See the repositories", .listRepositories)]
             return advice
         }
     }

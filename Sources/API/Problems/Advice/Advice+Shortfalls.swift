@@ -74,7 +74,7 @@ extension ProblemSurvey {
                         since: nil)
                     let detail = "On \(tables.shownName(of: node.id)), \(shortfall.reason). \(shortfall.remedy)"
                     problem.details = (found[service.id]?.details ?? []) + [.open(detail)]
-                    let restart = Docker.Remedy("Once it is mounted", "swarmctl", "service", "update", "--force", name)
+                    let restart = Docker.Remedy("Once it is mounted", .restartService, name)
                     problem.remedies = isBare ? [restart] : []
                     (problem.stack, problem.services) = (service.spec.stack, [name])
                     found[service.id] = problem

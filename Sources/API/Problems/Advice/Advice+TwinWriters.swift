@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
+import Primitives
 
 extension Advice {
     static func twinWriters(in tables: ClusterTables) -> [Advice] {
@@ -19,12 +20,11 @@ extension Advice {
             advice.details = ["Two servers can destroy files that are made for one, as those of a database are."]
             let oldest = specs[0]
             advice.remedies = specs.dropLast().map {
-                Docker.Remedy("If \($0.name) was renamed", "swarmctl", "service", "rm", $0.name)
+                Docker.Remedy("If \($0.name) was renamed", .removeService, $0.name)
             }
             advice.remedies.append(
                 Docker.Remedy(
-                    "If they are meant to share it", "swarmctl", "service", "update", "--label-add",
-                    "\(WrittenStore.sharingLabel)=true", oldest.name))
+                    "If they are meant to share it", .labelService, "\(WrittenStore.sharingLabel)=true", oldest.name))
             // A database's files are never meant to be shared, and the label would also let its own tasks overlap.
             if oldest.task.writtenStores.contains(where: {
                 $0.source == source && oldest.task.container.servesDatabase(in: $0)

@@ -16,7 +16,7 @@ extension Advice {
             return Advice(
                 kind: .unusedPort, subject: name, summary: "Service \(name) does not listen where its clients are led",
                 details: [message],
-                remedies: [Docker.Remedy("Read its log", "swarmctl", "service", "logs", "--tail", "20", name)],
+                remedies: [Docker.Remedy("Read its log", .showLastLines, name)],
                 stack: service.spec.stack)
         }
     }

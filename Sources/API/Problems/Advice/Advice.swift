@@ -83,7 +83,7 @@ extension ClusterModel.Cluster {
         let wasDismissed = dismissedAdvice.contains(id)
         guard wasDismissed || current.contains(where: { $0.id == id }) else {
             throw Failure(
-                .invalidArgument, "there is no advice \(id.debugDescription): `swarmctl status --all` shows the IDs")
+                .invalidArgument, "there is no advice \(id.debugDescription): \(Remedy.statusWithAdvice) shows the IDs")
         }
         guard isDismissed != wasDismissed else { return }
         let ids = isDismissed ? dismissedAdvice + [id] : dismissedAdvice.filter { $0 != id }

@@ -27,7 +27,7 @@ package struct Courier: Sendable {
                 of: answer)
             throw Failure(
                 .failedPrecondition,
-                "receiver \(name) has not accepted the test: \(reason). To change it: swarmctl notify add \(name) URL"
+                "receiver \(name) has not accepted the test: \(reason). To change it: \(Remedy.addReceiver.line(name))"
                     + (recipient.map { "\nThe refused recipient: \($0)" } ?? "")
                     + (said.isEmpty ? "" : "\nIts answer: \(said)"))
         }

@@ -17,7 +17,7 @@ struct CrashLoopLog: Sendable {
                 ReplicaHistory.all(of: service, in: tables).contains(where: { !$0.crashLoop(at: time).isEmpty })
             else { continue }
             logged[id] = now
-            lines.append("service \(service.spec.name) is in a crash loop: `swarmctl status` shows why")
+            lines.append("service \(service.spec.name) is in a crash loop: \(Remedy.status) shows why")
         }
         return lines
     }

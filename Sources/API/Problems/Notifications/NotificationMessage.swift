@@ -172,7 +172,7 @@ extension [String] {
     /// The first lines that fit, and one that counts the others.
     func fitting(bytes limit: Int) -> [String] {
         if textBytes <= limit { return self }
-        func note(_ omitted: Int) -> [String] { ["… and \(omitted) more: swarmctl status"] }
+        func note(_ omitted: Int) -> [String] { ["… and \(omitted) more: \(Remedy.status.line())"] }
         var room = limit - note(count).textBytes
         let kept = prefix { line in
             room -= line.utf8.count + 1

@@ -23,7 +23,7 @@ extension Notifications {
     package func receiver(named name: String) throws(Failure) -> NotificationReceiver {
         if let found = receivers.first(where: { $0.name == name }) { return found }
         try NotificationReceiver.check(name: name)
-        throw Failure(.notFound, "no receiver is named \(name): `swarmctl notify ls` lists them")
+        throw Failure(.notFound, "no receiver is named \(name): \(Remedy.listReceivers) lists them")
     }
 
     /// Adds or replaces a receiver, which then gets the problems that last. Unchanged settings change nothing.
@@ -33,7 +33,8 @@ extension Notifications {
         guard others.count < NotificationLimits.receivers else {
             throw Failure(
                 .failedPrecondition,
-                "the cluster has \(others.count) receivers, which is the limit: remove one with `swarmctl notify rm`")
+                "the cluster has \(others.count) receivers, which is the limit: remove one with \(Remedy.removeReceiver)"
+            )
         }
         receivers = (others + [receiver]).sorted { $0.name < $1.name }
         for (index, incident) in incidents.enumerated() {

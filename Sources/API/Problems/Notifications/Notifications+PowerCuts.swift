@@ -21,7 +21,7 @@ extension Incident {
             (incident.problem, incident.kind, incident.object) = ("\(restartKind)/\(node)", restartKind, "node")
             incident.name = tables.shownName(of: node).singleLine(bytes: NotificationLimits.lineBytes)
             incident.summary = "Node \(incident.name) has lost its containers without a shutdown, as in a power cut"
-            incident.lines = ["See what followed: swarmctl status --since 1h"]
+            incident.lines = ["See what followed: \(Remedy.statusOfLastHour.line())"]
             (incident.since, incident.endedAt) = (time, now)
             return incident
         }

@@ -58,7 +58,7 @@ package struct PortConflict {
     }
 
     fileprivate var remedy: Docker.Remedy {
-        Docker.Remedy("See the program", "swarmctl", "network", "check", "--all")
+        Docker.Remedy("See the program", .checkAllNetworks)
     }
 
     fileprivate var advice: Advice {

@@ -13,7 +13,7 @@ extension BackupRepository {
 
     package func text(ofDamage damage: String) -> String {
         "the repository \(name) is damaged (\(damage)): back up to another one, or repair it with restic and run "
-            + "`swarmctl volume repository check \(name)`"
+            + "\(Remedy.checkRepository(name))"
     }
 }
 

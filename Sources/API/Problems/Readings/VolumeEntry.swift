@@ -173,7 +173,7 @@ package struct VolumeEntry {
         }
         let rest = all.count - ProblemLimits.volumeWarnings
         guard rest > 0 else { return all }
-        return all.dropLast(rest) + ["WARNING: \(rest) more problems of volumes: see `swarmctl volume ls --cluster`"]
+        return all.dropLast(rest) + ["WARNING: \(rest) more problems of volumes: see \(Remedy.listClusterVolumes)"]
     }
 }
 

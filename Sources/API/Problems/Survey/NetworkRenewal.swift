@@ -37,8 +37,9 @@ struct NetworkRenewal {
 
     var steps: [Docker.Remedy] {
         let replacement = [
-            Self.step("Remove the network", ["network", "rm", network.spec.name]),
-            Self.step("Create it with a free subnet", ["network", "create"] + options + [network.spec.name]),
+            Docker.Remedy("Remove the network", .removeNetwork, network.spec.name),
+            Docker.Remedy(
+                "Create it with a free subnet", words: Remedy.createNetwork.words() + options + [network.spec.name]),
         ]
         return services.map(detachment) + replacement + services.map(attachment)
     }
@@ -59,7 +60,7 @@ struct NetworkRenewal {
     }
 
     private func detachment(of service: Service) -> Docker.Remedy {
-        var words = ["service", "update"]
+        var words = Remedy.updateService.words()
         if network.spec.isIngress {
             if service.spec.hasRoutes { words.append("--no-http") }
             let targets = service.spec.ports.filter { $0.mode == .ingress }.map { "\($0.targetPort)/\($0.protocol)" }
@@ -68,20 +69,15 @@ struct NetworkRenewal {
             // Without its network, a task may never become healthy.
             words += ["--detach", "--network-rm", network.spec.name]
         }
-        return Self.step("Take the service out", words + [service.spec.name])
+        return Docker.Remedy("Take the service out", words: words + [service.spec.name])
     }
 
     private func attachment(of service: Service) -> Docker.Remedy {
         let purpose = "Put the service back"
-        if network.spec.isIngress { return Self.step(purpose, ["service", "rollback", service.spec.name]) }
+        if network.spec.isIngress { return Docker.Remedy(purpose, .rollBack, service.spec.name) }
         let aliases = service.spec.task.networks.filter { $0.network == network.id }.flatMap(\.aliases)
         let value = "name=\(network.spec.name)" + aliases.map { ",alias=\($0)" }.joined()
-        return Self.step(purpose, ["service", "update", "--detach", "--network-add", value, service.spec.name])
-    }
-
-    private static func step(_ purpose: String, _ words: [String]) -> Docker.Remedy {
-        var remedy = Docker.Remedy(purpose, "swarmctl")
-        for word in words { remedy.Command += " " + Docker.Remedy(purpose, word).Command }
-        return remedy
+        return Docker.Remedy(
+            purpose, words: Remedy.updateService.words() + ["--detach", "--network-add", value, service.spec.name])
     }
 }

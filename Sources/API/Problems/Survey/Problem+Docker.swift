@@ -28,7 +28,7 @@ extension Problem {
             .managerUnavailable, .failure, of: node.map { Subject.node($0) } ?? .cluster, name: name,
             "This manager is locked", since: nil)
         switch outage {
-        case .locked: problem.remedies = [Docker.Remedy("Enter its key", "swarmctl", "unlock")]
+        case .locked: problem.remedies = [Docker.Remedy("Enter its key", .unlock)]
         case .failed(let error):
             (problem.summary, problem.details) = ("This manager does not work", [.open(error)])
             problem.remedies = [Docker.Remedy("Read its log", "journalctl", "-u", "swarmd")]
@@ -37,7 +37,7 @@ extension Problem {
             for condition in conditions {
                 for user in condition.diskUsers { problem.add(user, shortOf: condition.kind, service: nil) }
             }
-            problem.remedies.append(Docker.Remedy("Remove unused containers and images", "swarmctl", "system", "prune"))
+            problem.remedies.append(Docker.Remedy("Remove unused containers and images", .prune))
         }
         return problem
     }
@@ -49,8 +49,8 @@ extension Problem {
         let need = "a leader needs \(names.count / 2 + 1) of these managers: \(names.joined(separator: ", "))"
         problem.details = ([need] + warnings).map { Detail.open($0) }
         problem.remedies = [
-            Docker.Remedy("Start the managers, and ask on each", "swarmctl", "status"),
-            Docker.Remedy("If most of them are lost for good", "swarmctl", "recover"),
+            Docker.Remedy("Start the managers, and ask on each", .status),
+            Docker.Remedy("If most of them are lost for good", .recover),
         ]
         return problem
     }

@@ -38,7 +38,7 @@ extension ProblemSurvey {
             .rootExpiring, .warning, of: .cluster, name: "cluster",
             "The cluster's root certificate \(expiry(at: root.end)), and no node can connect after that",
             since: max(since, cluster.meta.createdAt))
-        problem.remedies = [Docker.Remedy("Start all nodes, and replace it", "swarmctl", "ca", "rotate")]
+        problem.remedies = [Docker.Remedy("Start all nodes, and replace it", .rotateAuthority)]
         return problem
     }
 
@@ -75,9 +75,8 @@ extension ProblemSurvey {
         (problem.stack, problem.services) = (service?.spec.stack, service == nil ? [] : [route.Service])
         problem.remedies = [
             isOwn
-                ? Docker.Remedy(
-                    "Store a new one, and name it in the route", "swarmctl", "secret", "create", "NAME", "FILE")
-                : Docker.Remedy("Once the cause is gone", "swarmctl", "http", "renew", host)
+                ? Docker.Remedy("Store a new one, and name it in the route", .createSecret, "NAME", "FILE")
+                : Docker.Remedy("Once the cause is gone", .renewCertificate, host)
         ]
         if isOwn, service == nil {
             problem.remedies = [

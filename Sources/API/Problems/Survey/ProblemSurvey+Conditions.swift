@@ -63,7 +63,7 @@ extension ProblemSurvey {
             .condition(.clock), .warning, of: .cluster, name: "cluster",
             "The leader's clock differs from those of most nodes", since: times.min())
         problem.remedies = [
-            Docker.Remedy("Find the leader", "swarmctl", "node", "ls", "--filter", "role=manager"),
+            Docker.Remedy("Find the leader", .listManagers),
             Docker.Remedy("Synchronize the clock there", "timedatectl", "set-ntp", "true"),
         ]
         return problem
@@ -104,28 +104,27 @@ extension ProblemSurvey {
         switch kind {
         case .disk, .inodes:
             return [
-                Docker.Remedy("On \(name), see what uses the disk", "swarmctl", "system", "df"),
-                Docker.Remedy("Remove unused containers and images there", "swarmctl", "system", "prune"),
+                Docker.Remedy("On \(name), see what uses the disk", .showDiskUsage),
+                Docker.Remedy("Remove unused containers and images there", .prune),
             ]
         case .readOnly:
             return [
                 Docker.Remedy("On \(name), read the kernel's messages", "journalctl", "-k"),
-                Docker.Remedy("Move its tasks away", "swarmctl", "node", "drain", argument(for: node)),
+                Docker.Remedy("Move its tasks away", .drainNode, argument(for: node)),
             ]
-        case .memory: return [Docker.Remedy("On \(name), see what uses it", "swarmctl", "stats", "--no-stream")]
+        case .memory: return [Docker.Remedy("On \(name), see what uses it", .showContainerUsage)]
         case .overlay:
             let port = node.description?.overlayEndpoint.split(separator: ":").last.map { "port \($0)/udp" }
             return [
                 Docker.Remedy(
-                    "Open \(port ?? "the overlay's port") between the nodes, and check them", "swarmctl", "network",
-                    "check", "--all")
+                    "Open \(port ?? "the overlay's port") between the nodes, and check them", .checkAllNetworks)
             ]
         case .clock: return [Docker.Remedy("On \(name) and on the leader", "timedatectl", "set-ntp", "true")]
         case .address: return [Docker.Remedy("On \(name), see its addresses", "ip", "address")]
         case .moved:
             return [
-                Docker.Remedy("Get a token", "swarmctl", "token", "worker"),
-                Docker.Remedy("On each worker that runs but stays down", "swarmctl", "join", "--renew", "TOKEN"),
+                Docker.Remedy("Get a token", .showToken, "worker"),
+                Docker.Remedy("On each worker that runs but stays down", .rejoin),
             ]
         default: return [Docker.Remedy("On \(name), read the log", "journalctl", "-u", "swarmd")]
         }
@@ -148,21 +147,20 @@ extension Problem {
             let purpose = "If these files are not needed, replace the tasks of \(spec.name)"
             remedy =
                 spec.update.order == .stopFirst
-                ? Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", spec.name)
+                ? Docker.Remedy(purpose, .restartService, spec.name)
                 : Docker.Remedy(
-                    purpose + ", and change its order until its next deployment", "swarmctl", "service", "update",
-                    "--force", "--update-order", "stop-first", spec.name)
+                    purpose + ", and change its order until its next deployment", .restartStoppingFirst, spec.name)
         } else if user.task != nil {
             remedy = Docker.Remedy(
-                "If these files are not needed, end that task on \(name)", "swarmctl", "rm", "--force", user.name)
+                "If these files are not needed, end that task on \(name)", .forceRemoveContainer, user.name)
         } else if user.isLive {
             remedy = Docker.Remedy(
-                "Enlarge the disk, or delete unneeded files from the volume's folder on \(name)", "swarmctl", "volume",
-                "inspect", user.name)
+                "Enlarge the disk, or delete unneeded files from the volume's folder on \(name)", .inspectVolume,
+                user.name)
         } else if isPath {
             remedy = Docker.Remedy(unneeded, "rm", "-r", user.name)
         } else {
-            remedy = Docker.Remedy(unneeded, "swarmctl", "volume", "rm", user.name)
+            remedy = Docker.Remedy(unneeded, .removeVolume, user.name)
         }
         if !details.contains(.open(text)) { details.append(.open(text)) }
         if !remedies.contains(remedy) { remedies.append(remedy) }

@@ -23,7 +23,7 @@ extension ProblemSurvey {
                         + "while a member is moving or starting")
             ]
             problem.remedies = drained.prefix(ProblemLimits.namedReplicas).map {
-                Docker.Remedy("To keep it running", "swarmctl", "node", "activate", argument(for: $0))
+                Docker.Remedy("To keep it running", .activateNode, argument(for: $0))
             }
             return problem
         }

@@ -49,8 +49,8 @@ extension ProblemSurvey {
             problem.remedies = [Docker.Remedy("If it does not return, check there", "systemctl", "status", "swarmd")]
             return problem
         }
-        if isManager { problem.remedies.append(Docker.Remedy(purpose, "swarmctl", "node", "demote", word)) }
-        problem.remedies.append(Docker.Remedy(isManager ? "After that" : purpose, "swarmctl", "node", "rm", word))
+        if isManager { problem.remedies.append(Docker.Remedy(purpose, .demoteNode, word)) }
+        problem.remedies.append(Docker.Remedy(isManager ? "After that" : purpose, .removeNode, word))
         return problem
     }
 
@@ -69,7 +69,7 @@ extension ProblemSurvey {
             .nodeCopied, .warning, of: .node(node.id), name: name, "A second machine claims to be node \(name)",
             since: nil)
         problem.details = [.open(node.status.message)]
-        problem.remedies = [Docker.Remedy("On the second machine", "swarmctl", "leave", "--force")]
+        problem.remedies = [Docker.Remedy("On the second machine", .forceLeave)]
         return problem
     }
 
@@ -84,7 +84,7 @@ extension ProblemSurvey {
             .promotionWaiting, .warning, of: .node(node.id), name: name,
             "Node \(name) was promoted, but is still a worker", since: since)
         problem.details = [.open(Self.natAdvice)]
-        problem.remedies = [Docker.Remedy("To keep it as a worker", "swarmctl", "node", "demote", argument(for: node))]
+        problem.remedies = [Docker.Remedy("To keep it as a worker", .demoteNode, argument(for: node))]
         return problem
     }
 
@@ -105,7 +105,7 @@ extension ProblemSurvey {
             problem.details = [
                 .open("it sends to \(peerName) only at \(address); without a route there, its requests are lost")
             ]
-            problem.remedies = [Docker.Remedy("Upgrade the nodes", "swarmctl", "upgrade", "PACKAGE")]
+            problem.remedies = [Docker.Remedy("Upgrade the nodes", .upgrade)]
             return problem
         }
     }
@@ -122,7 +122,7 @@ extension ProblemSurvey {
             .majorityAtRisk, .warning, of: .cluster, name: "cluster",
             "Only \(reached) of \(voters.count) managers answer: if another fails, the cluster has no leader",
             since: lost.compactMap { downNode($0.id)?.status.since }.max())
-        problem.remedies = [Docker.Remedy("See the managers", "swarmctl", "node", "ls", "--filter", "role=manager")]
+        problem.remedies = [Docker.Remedy("See the managers", .listManagers)]
         if lost.count == 1 { problem.cause = diskFault(of: lost[0]) ?? .loss(of: lost[0].id) }
         return problem
     }

@@ -13,8 +13,8 @@ extension ProblemSurvey {
                 since: receiver.failingSince)
             problem.details = [.open(receiver.fault)]
             problem.remedies = [
-                Docker.Remedy("Try it again", "swarmctl", "notify", "test", name),
-                Docker.Remedy("If it is gone", "swarmctl", "notify", "rm", name),
+                Docker.Remedy("Try it again", .testReceiver, name),
+                Docker.Remedy("If it is gone", .removeReceiver, name),
             ]
             return problem
         }

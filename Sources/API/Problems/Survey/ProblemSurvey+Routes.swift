@@ -54,7 +54,7 @@ extension ProblemSurvey {
         guard !isStarting, now - since > ProblemLimits.obstacleGrace else { return nil }
         if tasks.isEmpty {
             (problem.since, problem.details) = (nil, [.open("no active node fits it")])
-            problem.remedies = [Docker.Remedy("See the nodes", "swarmctl", "node", "ls")]
+            problem.remedies = [Docker.Remedy("See the nodes", .listNodes)]
         } else if serving.isEmpty {
             quote(tasks, in: &problem)
             problem.remedies = [problem.task == nil ? service.tasksRemedy : service.logRemedy]
@@ -120,7 +120,7 @@ extension ProblemSurvey {
         return problem
     }
 
-    private static var routesRemedy: Docker.Remedy { Docker.Remedy("See the routes", "swarmctl", "http", "ls") }
+    private static var routesRemedy: Docker.Remedy { Docker.Remedy("See the routes", .listRoutes) }
 
     private func names(_ routes: [HTTPRoute]) -> String {
         routes.map { "\($0.hosts[0])\($0.path == "/" ? "" : $0.path)" }.joined(separator: ", ")

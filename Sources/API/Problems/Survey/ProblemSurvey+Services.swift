@@ -43,7 +43,7 @@ extension ProblemSurvey {
         var problem = Problem(
             .updateFailed, .warning, of: .stack(stack), name: stack,
             "A deployment of stack \(stack) has failed, and was rolled back", since: since)
-        (problem.stack, problem.remedies) = (stack, [Docker.Remedy("See why", "swarmctl", "stack", "status", stack)])
+        (problem.stack, problem.remedies) = (stack, [Docker.Remedy("See why", .showStack, stack)])
         problem.details = causeOfRollback(in: stack, at: since)
         let undone = tables.services(ofStack: stack).filter { $0.update?.startedAt == since }
         let tasks = undone.flatMap { service in
@@ -199,7 +199,7 @@ extension ProblemSurvey {
         problem.nameImageUpdate(of: service)
         if service.update?.state == .completed {
             let purpose = "If no client needs the former port, accept the change"
-            problem.remedies.append(Docker.Remedy(purpose, "swarmctl", "service", "update", "--force", name))
+            problem.remedies.append(Docker.Remedy(purpose, .restartService, name))
         }
         return problem
     }
@@ -216,8 +216,8 @@ extension ProblemSurvey {
             .outOfMemory, .warning, of: service, "Tasks of \(name) were killed for lack of memory", since: since)
         quote(kills.compactMap(\.first), in: &problem)
         problem.remedies = [
-            Docker.Remedy("See its usage", "swarmctl", "service", "stats", name),
-            Docker.Remedy("If its limit is too low", "swarmctl", "service", "update", "--limit-memory", "SIZE", name),
+            Docker.Remedy("See its usage", .showUsage, name),
+            Docker.Remedy("If its limit is too low", .limitMemory, name),
         ]
         return problem
     }
@@ -245,18 +245,15 @@ extension ProblemSurvey {
         if let waiting = gaps.first(where: { $0.task.status.cause == .folderUnavailable })?.task {
             for node in nodes where node.hostname == waiting.status.causeSubject && node.spec.availability != .active {
                 problem.remedies.append(
-                    Docker.Remedy(
-                        "Let it return to its folder", "swarmctl", "node", "update", "--availability", "active",
-                        argument(for: node)))
+                    Docker.Remedy("Let it return to its folder", .makeNodeAvailable, argument(for: node)))
             }
             problem.remedies.append(
                 Docker.Remedy(
-                    "Start it without its data", "swarmctl", "volume", "release", service.spec.name,
-                    waiting.status.causeSubject ?? ""))
+                    "Start it without its data", .releaseFolder, service.spec.name, waiting.status.causeSubject ?? ""))
         }
         if gaps.contains(where: { $0.task.desiredState <= .running && $0.task.status.state.isTerminal }) {
             problem.remedies.append(
-                Docker.Remedy("Start it again", "swarmctl", "service", "update", "--force", service.spec.name))
+                Docker.Remedy("Start it again", .restartService, service.spec.name))
         }
         if gaps.contains(where: { $0.task.status.state == .failed }) { problem.nameImageUpdate(of: service) }
         return problem
@@ -278,12 +275,11 @@ extension ProblemSurvey {
             quote(failed, in: &problem)
             problem.remedies = [job.logRemedy]
             if job.spec.schedule == nil || JobProgress(job, in: tables).areAllOver {
-                problem.remedies.append(Docker.Remedy("Run it again", "swarmctl", "service", "run", name))
+                problem.remedies.append(Docker.Remedy("Run it again", .runJob, name))
             } else if job.spec.task.restart.maxAttempts == 0, job.spec.task.restart.condition != .none {
                 problem.remedies.append(
                     Docker.Remedy(
-                        "To limit its retries", "swarmctl", "service", "update", "--detach", "--restart-max-attempts",
-                        "2", name))
+                        "To limit its retries", .limitRestarts, name))
             }
             found.append(problem)
         } else if let setback, setback.hasTimedOut {
@@ -317,7 +313,7 @@ extension ProblemSurvey {
         problem.task = problem.task ?? tasks.last?.id
         problem.remedies = [
             job.logRemedy, job.timeoutRemedy("If it needs more time"),
-            Docker.Remedy("Run it again", "swarmctl", "service", "run", name),
+            Docker.Remedy("Run it again", .runJob, name),
         ]
         return problem
     }
@@ -420,15 +416,15 @@ extension Problem {
 extension Service {
     func timeoutRemedy(_ purpose: String) -> Docker.Remedy {
         Docker.Remedy(
-            purpose, "swarmctl", "service", "update", "--detach", "--label-add",
+            purpose, .labelJob,
             "\(JobSchedule.Label.timeout.rawValue)=TIME", spec.name)
     }
     fileprivate func checkRemedy(for tasks: [ClusterTask]) -> Docker.Remedy? {
         guard tasks.contains(where: { $0.status.statedCause == .missingCheck }) else { return nil }
-        return Docker.Remedy("Run it without the check", "swarmctl", "service", "update", "--no-healthcheck", spec.name)
+        return Docker.Remedy("Run it without the check", .removeHealthCheck, spec.name)
     }
     var tasksRemedy: Docker.Remedy {
-        Docker.Remedy("See its tasks", "swarmctl", "service", "ps", "--no-trunc", spec.name)
+        Docker.Remedy("See its tasks", .listWholeTasks, spec.name)
     }
     fileprivate var rollbackRemedy: Docker.Remedy {
         let former = (previousSpec ?? spec).task
@@ -437,9 +433,9 @@ extension Service {
             sharesData && former.container.image != spec.task.container.image
             ? "Its new image may convert its data, which a rollback could damage. If it has not, go back"
             : "Return to the former version"
-        return Docker.Remedy(purpose, "swarmctl", "service", "rollback", spec.name)
+        return Docker.Remedy(purpose, .rollBack, spec.name)
     }
     var logRemedy: Docker.Remedy {
-        Docker.Remedy("Read its log", "swarmctl", "service", "logs", "--tail", "20", spec.name)
+        Docker.Remedy("Read its log", .showLastLines, spec.name)
     }
 }

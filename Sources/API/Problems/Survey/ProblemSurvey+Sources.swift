@@ -16,8 +16,8 @@ extension ProblemSurvey {
             if let fault = source.pollFault {
                 var problem = problem(.sourceUnreachable, of: name, "The branch of stack \(name) cannot be read", fault)
                 problem.remedies = [
-                    Docker.Remedy("See the details", "swarmctl", "git", "inspect", name),
-                    Docker.Remedy("Poll again", "swarmctl", "git", "sync", name),
+                    Docker.Remedy("See the details", .inspectSource, name),
+                    Docker.Remedy("Poll again", .pollSource, name),
                 ]
                 found.append(problem)
             }
@@ -26,10 +26,10 @@ extension ProblemSurvey {
                 if isHeld, !attempt.approvedBy.isEmpty { return }
                 let summary = "The deployment of commit \(commit) as stack \(name) \(isHeld ? "is held" : "has failed")"
                 var problem = problem(.deploymentFailed, of: name, summary, fault)
-                problem.remedies = [Docker.Remedy("See why", "swarmctl", "stack", "status", name)]
+                problem.remedies = [Docker.Remedy("See why", .showStack, name)]
                 if isHeld, source.isFollowed {
                     problem.remedies.append(
-                        Docker.Remedy("Deploy it all the same", "swarmctl", "stack", "approve", name, commit))
+                        Docker.Remedy("Deploy it all the same", .approveCommit, name, commit))
                 }
                 found.append(problem)
             }

@@ -29,7 +29,7 @@ extension ProblemSurvey {
             .volume(found.kind), found.kind == .keepFailing ? .warning : .failure, of: .cluster, name: "cluster",
             "The cluster's state \(found.predicate)", since: status.dueAt.flatMap { $0 <= now ? $0 : nil })
         problem.details = [.init(text: found.detail, outline: last)]
-        problem.remedies = [Docker.Remedy("Back up everything now", "swarmctl", "kit", "backup")]
+        problem.remedies = [Docker.Remedy("Back up everything now", .backUpKit)]
         return [problem]
     }
 }

@@ -36,8 +36,7 @@ extension ProblemSurvey {
         problem.details += renewal.notes.map(Problem.Detail.open)
         if needsPool {
             problem.remedies = [
-                Docker.Remedy(
-                    "Add a pool that no node has a route to", "swarmctl", "update", "--default-addr-pool-add", "CIDR")
+                Docker.Remedy("Add a pool that no node has a route to", .addAddressPool)
             ]
         }
         problem.remedies += renewal.steps
@@ -55,8 +54,8 @@ extension ProblemSurvey {
             problem.remedies = [Docker.Remedy(purpose, "systemctl", "restart", "swarmd")]
         } else {
             problem.remedies = [
-                Docker.Remedy(purpose, "swarmctl", "network", "rm", name),
-                Docker.Remedy("Create it there again", "swarmctl", "network", "create", "--driver", "bridge", name),
+                Docker.Remedy(purpose, .removeNetwork, name),
+                Docker.Remedy("Create it there again", .createBridge, name),
             ]
         }
         return problem

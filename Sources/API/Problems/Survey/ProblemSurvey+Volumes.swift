@@ -22,8 +22,8 @@ extension ProblemSurvey {
         problem.details = losses.map { .open($0.text) }
         problem.remedies = [
             service.dataLosses.allSatisfy(\.isFolder)
-                ? Docker.Remedy("See the nodes that it has run on", "swarmctl", "service", "ps", name)
-                : Docker.Remedy("See the data that is left", "swarmctl", "volume", "ls", "--cluster")
+                ? Docker.Remedy("See the nodes that it has run on", .listTasks, name)
+                : Docker.Remedy("See the data that is left", .listClusterVolumes)
         ]
         return problem
     }
@@ -38,7 +38,7 @@ extension ProblemSurvey {
         let outline = users.reduce(unquoted) { $1.decryptedSettings.outline(ofError: $0) }
         problem.details = [.init(text: found.text, outline: outline)]
         (problem.stack, problem.services) = (volume.stack.isEmpty ? nil : volume.stack, users.map(\.spec.name).sorted())
-        problem.remedies = [Docker.Remedy("See the volumes and their copies", "swarmctl", "volume", "ls", "--cluster")]
+        problem.remedies = [Docker.Remedy("See the volumes and their copies", .listClusterVolumes)]
         var lost: Node?
         switch found.kind {
         case .standbyUnplaced: lost = downNode(node.id) ?? users.compactMap { downNode(fitting: $0) }.first
@@ -51,29 +51,27 @@ extension ProblemSurvey {
             problem.severity = .warning
             problem.summary = "Volume \(name) moves when \(job.serviceName) has ended"
             if tables.services[job.serviceID]?.isCommand == true {
-                problem.remedies = [Docker.Remedy("To stop that command", "swarmctl", "service", "rm", job.serviceName)]
+                problem.remedies = [Docker.Remedy("To stop that command", .removeService, job.serviceName)]
             }
         case .standbyFreezes:
             guard volume.freezeCost?.readsWholeFiles == true else { break }
             problem.remedies = [
                 Docker.Remedy(
-                    "Move it to a node with XFS or Btrfs", "swarmctl", "volume", "move",
-                    "\(argument(for: node))/\(volume.name)", "NODE")
+                    "Move it to a node with XFS or Btrfs", .moveVolume, "\(argument(for: node))/\(volume.name)", "NODE")
             ]
         case .backupOverdue, .backupFailing:
             problem.since = volume.backup?.dueAt.flatMap { $0 <= now ? $0 : nil }
             problem.remedies = [
                 node.kitBackup(of: volume.name) != nil
-                    ? Docker.Remedy("Back up everything now", "swarmctl", "kit", "backup")
-                    : Docker.Remedy(
-                        "Back it up now", "swarmctl", "volume", "backup", "\(argument(for: node))/\(volume.name)")
+                    ? Docker.Remedy("Back up everything now", .backUpKit)
+                    : Docker.Remedy("Back it up now", .backUpVolume, "\(argument(for: node))/\(volume.name)")
             ]
             lost = downNode(node.id)
             if found.kind == .backupOverdue {
                 problem.cause = .init(kind: .volume(.backupFailing), subject: problem.id.subject)
             }
         case .keepFailing, .repositoryDamaged, .checkFailing:
-            problem.remedies = [Docker.Remedy("See the repositories", "swarmctl", "volume", "repository", "ls")]
+            problem.remedies = [Docker.Remedy("See the repositories", .listRepositories)]
         case .olderData, .backupIncomplete: break
         }
         if let lost { problem.cause = .loss(of: lost.id) }

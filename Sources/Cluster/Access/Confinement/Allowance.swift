@@ -89,7 +89,7 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
 
     /// The command that grants all of them.
     public static func command(_ allowances: [Allowance], stack: String) -> String {
-        (["swarmctl stack allow", quoted(stack)] + Set(allowances).sorted().map(\.description)).joined(separator: " ")
+        (Remedy.allow.words([quoted(stack)]) + Set(allowances).sorted().map(\.description)).joined(separator: " ")
     }
 
     static func capability(_ text: String) -> String {

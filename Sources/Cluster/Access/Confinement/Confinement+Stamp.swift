@@ -124,8 +124,8 @@ extension Confinement {
                 return
                     "volume \(volume) was last used on the manager \(last.hostname), where confined tasks do not run: "
                     + "the service may start on older data on a worker. For the manager's data, an administrator runs "
-                    + "`\(allow)`, `swarmctl service update --force \(service.spec.name)`, and "
-                    + "`swarmctl volume use \(service.spec.name)`"
+                    + "`\(allow)`, \(Remedy.restartService(service.spec.name)), and "
+                    + "\(Remedy.useVolume(service.spec.name))"
             }
         }
     }

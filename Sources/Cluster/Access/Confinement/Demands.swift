@@ -28,7 +28,7 @@ public struct Demands: Hashable, Sendable {
     public static func warnings(ofPatterns patterns: [String], of user: String, stack: String) -> [String] {
         patterns.filter { $0.contains("*") && Rights.pattern($0, matches: stack) }.map {
             "user \(user) may deploy \($0), and so can create stacks that lack the demands on \(stack): "
-                + "grant exact names with `swarmctl user update`"
+                + "grant exact names with \(Remedy.updateUser)"
         }
     }
 

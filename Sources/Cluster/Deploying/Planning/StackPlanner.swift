@@ -102,7 +102,7 @@ public struct StackPlanner {
         if service.spec.task.container.userNamespace == .auto, result?.task.container.userNamespace == .host {
             step.notes.append(
                 "Its tasks have no user namespace yet. userns_mode: auto applies with their next change, or now with: "
-                    + "swarmctl service update --userns auto \(step.name)")
+                    + Remedy.useUserNamespace.line(step.name))
         }
         if !service.spec.task.container.startSteps.isEmpty, result?.task.container.startSteps.isEmpty == true {
             step.notes.append(
@@ -133,7 +133,7 @@ public struct StackPlanner {
         else { return [] }
         return [
             "Its domainname applies with the next change of its containers, or now with: "
-                + "swarmctl service update --container-label-add \(label)=\(domain) \(service.spec.name)"
+                + Remedy.labelContainers.line("\(label)=\(domain)", service.spec.name)
         ]
     }
 

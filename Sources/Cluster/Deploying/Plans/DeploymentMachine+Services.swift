@@ -141,11 +141,11 @@ extension DeploymentMachine {
                 // Another image may need its migration.
                 guard seen.image(service.name) == service.spec?.task.container.image else {
                     let message =
-                        "\(reason), and its image is new: run `swarmctl stack start \(stack)`, and deploy again"
+                        "\(reason), and its image is new: run \(Remedy.startStack(stack)), and deploy again"
                     return .record(DeploymentEvent(.failed, service.name, at: now, .refused, message))
                 }
                 event.warnings.append(
-                    "\(reason): after the start, `swarmctl service run --pre-deploy \(service.name)` runs it")
+                    "\(reason): after the start, \(Remedy.runPreDeploy(service.name)) runs it")
             }
             event.lines = [service.announcement] + service.notes
             return .perform(.write, service, then: event)

@@ -73,7 +73,7 @@ public enum ConcurrentHook {
         let name = ServiceSpec.nameOfHook(for: service)
         return
             "x-pre-deploy of service \(service), which another deployment of stack \(stack) began, is not done after "
-            + "\(limit.inSeconds): deploy again once it is. `swarmctl service logs \(name)` says what it does; "
-            + "`swarmctl service rm \(name)` stops it if it is no longer needed"
+            + "\(limit.inSeconds): deploy again once it is. \(Remedy.showLog(name)) says what it does; "
+            + "\(Remedy.removeService(name)) stops it if it is no longer needed"
     }
 }

@@ -226,7 +226,7 @@ public struct Dispatcher: Sendable {
         case .isFenced:
             let reason =
                 "another machine at \(node.status.address) shows the identity of node \(node.id) and is alive: this one is "
-                + "a copy; run `swarmctl leave --force` on it, then join it as a node of its own"
+                + "a copy; run \(Remedy.forceLeave) on it, then join it as a node of its own"
             var status = node.status
             status.message = "a second machine with \(CauseText.sharedIdentity), at \(address), is kept out"
             status.cause = .sharedIdentity

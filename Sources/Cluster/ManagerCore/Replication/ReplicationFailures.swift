@@ -12,19 +12,19 @@ extension Failure {
         case .lostHere:
             self.init(
                 .dataLoss,
-                "this manager's log has lost what it had acknowledged: \(violation). Was its disk put back? `swarmctl join "
-                    + "--renew TOKEN` with the token of `swarmctl token manager` makes it a manager again")
+                "this manager's log has lost what it had acknowledged: \(violation). Was its disk put back? \(Remedy.rejoin)"
+                    + " with the token of \(Remedy.showToken("manager")) makes it a manager again")
         case .overruled:
             self.init(
                 .dataLoss,
                 "the other managers go on without changes that are committed here: \(violation). Was the disk of one of them "
-                    + "put back? This manager's log is kept in raft.aside; `swarmctl join --renew TOKEN` with the token of "
-                    + "`swarmctl token manager` makes it a manager again, without those changes")
+                    + "put back? This manager's log is kept in raft.aside; \(Remedy.rejoin) with the token of "
+                    + "\(Remedy.showToken("manager")) makes it a manager again, without those changes")
         case .nothing:
             self.init(
                 .internal,
                 "this manager's log and another's contradict each other: \(violation). Raft stops here, and nothing is removed. "
-                    + "Look which manager's disk was put back, and take that one out with `swarmctl node demote`")
+                    + "Look which manager's disk was put back, and take that one out with \(Remedy.demoteNode)")
         }
     }
 

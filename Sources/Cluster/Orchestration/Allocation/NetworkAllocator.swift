@@ -123,7 +123,7 @@ public struct NetworkAllocator: Sendable {
                 "network \"\(name)\": subnet \(subnet) overlaps \(other.subnet) of "
                     + (other.isRemoved
                         ? "the removed network \"\(other.name)\", whose tasks still stop (one on a node that does not come back "
-                            + "goes with `swarmctl node rm`)"
+                            + "goes with \(Remedy.removeNode))"
                         : "network \"\(other.name)\""))
         }
         if let route = routes.first(where: { $0.overlaps(subnet) }) {
@@ -153,6 +153,6 @@ public struct NetworkAllocator: Sendable {
             .resourceExhausted,
             "network \"\(name)\": no /\(prefixLength) is left in the address pools (\(names)) that overlaps no network "
                 + "and no route of the nodes: remove networks or give a subnet, or add a pool with "
-                + "`swarmctl update --default-addr-pool-add CIDR`")
+                + "\(Remedy.addAddressPool)")
     }
 }

@@ -25,7 +25,7 @@ extension ClusterTables {
         }
         return awaited.map {
             "it waits for the backup of \($0.title)\($0.fault.isEmpty ? "" : ", whose download has failed"): "
-                + "`swarmctl restore --kit FILE` shows what is left to do"
+                + "\(Remedy.restoreFromKit("FILE")) shows what is left to do"
         }
     }
 

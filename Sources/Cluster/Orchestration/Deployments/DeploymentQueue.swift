@@ -151,7 +151,7 @@ public struct DeploymentQueue: Sendable {
         let text = "\(new.author.name) has \(DeploymentLimits.unfinishedPerAuthor) unfinished deployments, the limit"
         let detached = own.filter { $0.client == .detached && !$0.rollsBack }
         guard var oldest = detached.min(by: { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }) else {
-            throw Failure(.resourceExhausted, "\(text): wait for one, or end it with `swarmctl stack cancel`")
+            throw Failure(.resourceExhausted, "\(text): wait for one, or end it with \(Remedy.cancelDeployment)")
         }
         oldest.finish(.other, "its services are no longer watched: \(text)", now: now)
         return [.update(oldest)]

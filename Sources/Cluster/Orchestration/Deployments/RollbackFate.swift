@@ -81,7 +81,7 @@ extension StoredDeployment {
         if lines.isEmpty { return nil }
         if !waiting.isEmpty {
             let other =
-                returnTo == 0 ? "`swarmctl stack status \(stack)` shows" : "`swarmctl stack wait \(stack)` tells"
+                returnTo == 0 ? "\(Remedy.showStack(stack)) shows" : "\(Remedy.waitForStack(stack)) tells"
             lines.append("You can deploy again at once. Otherwise \(other) the outcome.")
         }
         let left = Set(waiting + keptServices)

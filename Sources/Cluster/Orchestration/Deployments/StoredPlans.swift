@@ -63,7 +63,7 @@ extension DeploymentQueue {
             throw Failure(
                 .resourceExhausted,
                 "the plans of a stack's unfinished deployments take at most \(DeploymentLimits.planBytesPerStack) bytes: "
-                    + "wait for one, or end it with `swarmctl stack cancel`")
+                    + "wait for one, or end it with \(Remedy.cancelDeployment)")
         }
     }
 
@@ -75,7 +75,7 @@ extension DeploymentQueue {
         guard deployment.phase != .succeeded else { return "it has succeeded" }
         guard newer(than: deployment).isEmpty else { return "the stack has a newer deployment" }
         guard !deployment.isOfCommit else {
-            return "it is of a commit: run `swarmctl git sync --deploy \(deployment.stack)`, or push again"
+            return "it is of a commit: run \(Remedy.deploySource(deployment.stack)), or push again"
         }
         guard deployment.hasPlan else { return "it ended before the managers had its plan: deploy again" }
         guard let plan = tables.plan(of: deployment),

@@ -1,4 +1,5 @@
 import ClusterModel
+import Primitives
 
 /// Why a task waits for the folder of a bind.
 struct FolderWait: Equatable {
@@ -40,7 +41,7 @@ struct FolderWait: Equatable {
     ///   - obstacle: why the node does not take the task, to follow its name.
     ///   - creates: whether another node would create the folder.
     func text(for service: String, obstacle: String, creates: Bool) -> String {
-        let release = "`swarmctl volume release \(service) \(hostname)`"
+        let release = "\(Remedy.releaseFolder(service, hostname))"
         let anyway = "or start the task on these files: \(release)"
         return switch reason {
         case .elsewhere:

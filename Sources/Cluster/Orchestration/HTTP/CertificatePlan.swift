@@ -97,7 +97,7 @@ public struct CertificatePlan: Hashable, Sendable {
         + "this host's turn comes within hours"
 
     private static func wildcardFault(_ host: HostName) -> String {
-        "\(host) is a wildcard, which needs a DNS record as proof: run `swarmctl http set` with --dns-provider, "
+        "\(host) is a wildcard, which needs a DNS record as proof: run \(Remedy.setDoor) with --dns-provider, "
             + "--dns-server or --dns-hook, or give the route a certificate of your own"
     }
 }

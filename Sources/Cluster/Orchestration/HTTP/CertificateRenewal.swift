@@ -28,11 +28,11 @@ extension ClusterTables {
             if automaticHosts.contains(host), let wildcard = host.coveringWildcard {
                 throw Failure(.failedPrecondition, "\(host) shares the certificate of \(wildcard): renew that one")
             }
-            throw Failure(.notFound, "no certificate is ordered for \(host): `swarmctl http ls` shows the hosts")
+            throw Failure(.notFound, "no certificate is ordered for \(host): \(Remedy.listRoutes) shows the hosts")
         }
         guard var record = stored else {
             throw Failure(
-                .failedPrecondition, "\(host) has no certificate yet: `swarmctl http ls` shows what it waits for")
+                .failedPrecondition, "\(host) has no certificate yet: \(Remedy.listRoutes) shows what it waits for")
         }
         (record.renewAt, record.retryAt) = (.zero, .zero)
         if drop != .never { record.dropOrder() }

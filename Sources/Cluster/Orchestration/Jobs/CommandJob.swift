@@ -37,7 +37,7 @@ public struct CommandJob: Sendable {
     {
         if let refusal = StoredFeature.refusal(of: [.commandLease], in: tables) { throw refusal }
         if let stack = service.spec.stack, tables.isStopped(stack: stack) {
-            throw Failure(.failedPrecondition, "stack \(stack) is stopped: first run `swarmctl stack start \(stack)`")
+            throw Failure(.failedPrecondition, "stack \(stack) is stopped: first run \(Remedy.startStack(stack))")
         }
         guard let hook = isPreDeploy ? tables.preDeployHook(of: service.spec) : ServiceProcedure.Hook() else {
             throw Failure(.failedPrecondition, "\(service.spec.name) was deployed without x-pre-deploy")
@@ -142,7 +142,7 @@ extension ClusterTables {
         let slot = VolumeTransfer.Slot(of: replica)
         if data.claims[.arriving] != nil || transfers.contains(where: { $0.phase.isMoving && $0.slots.contains(slot) })
         {
-            throw refusal("its volumes are moving; try again when `swarmctl volume ls --cluster` shows the end")
+            throw refusal("its volumes are moving; try again when \(Remedy.listClusterVolumes) shows the end")
         }
         if data.claims[.chosen] != nil { throw refusal("it has to start once on the data that was chosen for it") }
         let folder = storedVolumes { $0.folder?.use == .started && $0.service == service.spec.name }
@@ -157,7 +157,7 @@ extension ClusterTables {
         ]
         guard let node = places.compactMap({ $0 }).compactMap({ nodes[$0] }).first else { return nil }
         guard node.isAvailable else {
-            throw refusal("its data is on node \(node.hostname), which takes no tasks now: see `swarmctl node ls`")
+            throw refusal("its data is on node \(node.hostname), which takes no tasks now: see \(Remedy.listNodes)")
         }
         return node.id
     }
@@ -196,9 +196,9 @@ extension ClusterTables {
             }
             job.spec.task.container.mounts[index].readOnly = true
             let stop =
-                canWait && writer.mode.kind == .replicated ? ", or first `swarmctl service scale \(writer.name)=0`" : ""
+                canWait && writer.mode.kind == .replicated ? ", or first \(Remedy.scale(writer.name, 0))" : ""
             warnings.append(
-                "\(mount.target) is read-only, because it takes only one writer: to write there, use `swarmctl exec`\(stop)"
+                "\(mount.target) is read-only, because it takes only one writer: to write there, use \(Remedy.exec)\(stop)"
             )
         }
         return warnings

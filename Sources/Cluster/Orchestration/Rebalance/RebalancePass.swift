@@ -39,7 +39,7 @@ struct RebalancePass {
             $0.phase == .cancelled && !$0.fault.isEmpty && $0.since >= rebalance.startedAt
         }
         if let name = cancelled?.volumes.first {
-            return stop("the move of the volume \(name) was cancelled: `swarmctl volume ls --cluster` says why", slots)
+            return stop("the move of the volume \(name) was cancelled: \(Remedy.listClusterVolumes) says why", slots)
         }
         if let failure = failure(slots) { return stop(failure, slots) }
         if transfers.contains(where: \.phase.isMoving) {

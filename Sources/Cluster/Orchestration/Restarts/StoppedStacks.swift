@@ -19,7 +19,7 @@ extension ClusterTables {
     /// Why a stack's tasks cannot be stopped now. Hooks must neither be cut short nor run again.
     public func obstacle(toStopping stack: String) -> String? {
         if deployments(ofStack: stack).contains(where: { !$0.isFinished }) {
-            return "a deployment of \(stack) is under way: wait for it, or run `swarmctl stack cancel \(stack)`"
+            return "a deployment of \(stack) is under way: wait for it, or run \(Remedy.cancelDeployment(stack))"
         }
         let job = services(ofStack: stack).first { job in
             job.spec.isHook && tasks(of: job.id).contains { !$0.status.state.isTerminal }

@@ -66,7 +66,7 @@ public struct SoleManager: Sendable {
             status.state = .disconnected
             status.cause = nil
             status.message =
-                "it may not know this manager's address: if it does not return, `swarmctl join --renew TOKEN` on it"
+                "it may not know this manager's address: if it does not return, \(Remedy.rejoin) on it"
             status.since = now
             return .observeNode(worker.id, status, nil)
         }

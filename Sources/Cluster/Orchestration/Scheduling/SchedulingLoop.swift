@@ -67,7 +67,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             // The next pass withdraws a successor that was created in a stopped stack.
             if tables.services[task.serviceID].map(tables.isStopped) == true { return false }
             if let restored, tables.services[task.serviceID]?.spec.stack == restored {
-                batch.explain(task, "it waits for the end of `swarmctl stack restore \(restored)`", now: now)
+                batch.explain(task, "it waits for the end of \(Remedy.restoreStack(restored))", now: now)
                 return false
             }
             if tables.awaitsSwitch(task) {

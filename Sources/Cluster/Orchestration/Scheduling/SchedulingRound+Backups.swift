@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Primitives
 
 /// Places the tasks whose volumes come back from backups; see ``AwaitedData``.
 extension SchedulingRound {
@@ -34,8 +35,8 @@ extension SchedulingRound {
             missing?.nodes == 1 && tables.holders(ofVolume: name).isEmpty
             && task.spec.placement.constraints.isEmpty
         let text =
-            "its volume \(name) has not come back from its backup: `swarmctl volume restore "
-            + "\(isOnly ? "" : node.hostname + "/")\(name)` brings it back, and `swarmctl volume create \(name)` on node "
+            "its volume \(name) has not come back from its backup: \(Remedy.restoreVolume("\(isOnly ? "" : node.hostname + "/")\(name)"))"
+            + " brings it back, and \(Remedy.createVolume(name)) on node "
             + "\(node.hostname) starts it empty"
         batch.explain(task, text, Cause(TaskCause.volumeMissing, subject: name), now: now)
         return true

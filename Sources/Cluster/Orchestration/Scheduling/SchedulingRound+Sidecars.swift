@@ -66,7 +66,7 @@ extension SchedulingRound {
             let slot = pairs(ofSidecar: own.id, with: service.id)[TaskSlot(of: task)]
             if let owner = slot.flatMap(tables.joinableTask) {
                 if owner.spec.isConfined || !task.spec.isConfined { return owner }
-                text += "is not confined: `swarmctl service update --force \(name)` confines it if its policy allows it"
+                text += "is not confined: \(Remedy.restartService(name)) confines it if its policy allows it"
             } else {
                 text += slot == nil ? "has no replica for it: give both the same number" : "has no task on a node"
             }

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 extension ClusterTables {
     /// Warns of a global service's update that stops all its tasks. It is not refused, because Docker's users turn such
@@ -11,7 +12,7 @@ extension ClusterTables {
         else { return [] }
         return [
             "no node satisfies the constraints and platforms of the global service \(spec.name), so all its tasks stop: "
-                + "`swarmctl service rollback \(spec.name)` brings them back"
+                + "\(Remedy.rollBack(spec.name)) brings them back"
         ]
     }
 }

@@ -41,7 +41,7 @@ extension ClusterTables {
             throw Failure(
                 .invalidArgument,
                 "\(fault), but its volumes are on node \(home), which does not run that: use an image for that node, "
-                    + "or make this change with 0 replicas, and then use `swarmctl volume move`")
+                    + "or make this change with 0 replicas, and then use \(Remedy.moveVolume)")
         }
     }
 }

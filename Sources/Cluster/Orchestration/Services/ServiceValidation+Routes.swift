@@ -33,7 +33,7 @@ extension ServiceValidation {
             throw Failure(
                 .failedPrecondition,
                 "the front door reaches tasks through the ingress network, and there is none: "
-                    + "create it with `swarmctl network create --ingress ingress`")
+                    + "create it with \(Remedy.createIngress)")
         }
         let claims = spec.httpClaims
         for (index, claim) in claims.enumerated() {

@@ -26,7 +26,7 @@ extension ServiceValidation {
                 throw Failure(
                     .failedPrecondition,
                     "\(subject): its x-backup names no repository, and the cluster has no recovery kit: run "
-                        + "`swarmctl kit create FILE --to REPOSITORY` first, or add `to: REPOSITORY` "
+                        + "\(Remedy.createKitTo("REPOSITORY")) first, or add `to: REPOSITORY` "
                         + "(the label \(BackupPolicy.Label.repository.rawValue))")
             }
         }
@@ -61,7 +61,7 @@ extension ServiceValidation {
                 throw Failure(
                     .failedPrecondition,
                     "the volume \(name): the cluster does not know the repository \(policy.repository): "
-                        + "add it first with `swarmctl volume repository add \(policy.repository)`")
+                        + "add it first with \(Remedy.addRepository(policy.repository))")
             }
         }
     }

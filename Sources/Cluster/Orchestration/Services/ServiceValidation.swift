@@ -201,7 +201,7 @@ public enum ServiceValidation {
                 .failedPrecondition,
                 "the volume \(name) is a folder of each node until now (volumes/\(name)/_data below the daemon's state), and stays what "
                     + "it is. To take its data along: remove the service \(spec.name), copy the data to where it is to be, run "
-                    + "`swarmctl volume rm \(name)` on the nodes that have it, and make the service again. `swarmctl stack deploy` "
+                    + "\(Remedy.removeVolume(name)) on the nodes that have it, and make the service again. \(Remedy.deployStack) "
                     + "prints the commands for a stack")
         }
     }

@@ -100,7 +100,7 @@ extension UpdatePass {
         guard trial.isObserved else {
             return write(.updating, "canary: waiting for the entry nodes' figures", isCanary: true)
         }
-        let promotion = "`swarmctl service promote \(service.spec.name)`"
+        let promotion = "\(Remedy.promoteCanary(service.spec.name))"
         let end =
             switch rule.promoteAfter.map({ (since + $0 - now).wholeMilliseconds }) {
             case nil: "until \(promotion)"

@@ -56,7 +56,7 @@ struct FormerWriter {
         case .word:
             let text =
                 "node \(node.hostname) is out of reach and may still run \(name): make sure that it is off, and run "
-                + "`swarmctl volume use` with --force"
+                + "\(Remedy.useVolume) with --force"
             return (text, Cause(TaskCause.volumeNodeUnavailable, subject: node.hostname))
         }
     }

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 extension Node {
     /// The value of `TransferOrder.marks`, if this node is the transfer's target. It need not be up.
@@ -17,7 +18,7 @@ extension ClusterTables {
         let mount = services(naming: volume, on: node).flatMap { SlotMount.all(of: $0, in: self) }
             .first { $0.name(on: node) == volume.name }
         func use(_ name: String, on node: Node) -> String {
-            "`swarmctl volume use \(mount?.slotName ?? "SERVICE") \(node.hostname)/\(name)`"
+            "\(Remedy.useVolume(mount?.slotName ?? "SERVICE", "\(node.hostname)/\(name)"))"
         }
         let newer = mount?.candidates(in: self).first { $0.volume.data?.identity.reverted == identity }
         return VolumeProblem(

@@ -51,7 +51,7 @@ extension ClusterTables {
             return text
         }
         return text
-            + ". Node \(name) may be renewing it: bring it back, or run `swarmctl node rm \(name)` if it is gone"
+            + ". Node \(name) may be renewing it: bring it back, or run \(Remedy.removeNode(name)) if it is gone"
     }
 
     private func awaitedLease(of task: ClusterTask) -> WriterLease? {

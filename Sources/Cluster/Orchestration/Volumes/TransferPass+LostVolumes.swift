@@ -51,7 +51,7 @@ extension TransferPass {
         if let shortfall = tables.shortfall(of: transfer) {
             return transfer.with(
                 "\(loss), and the data of \(dataTime.rfc3339) on node \(target.hostname) \(shortfall): "
-                    + "`swarmctl volume use` continues with it")
+                    + "\(Remedy.useVolume) continues with it")
         }
         if source.status.state == .down { return failover(transfer, from: source, to: target, group, dataTime) }
         if let restore = tables.cluster?.openRestore, restore.phase != .discarding,

@@ -50,12 +50,12 @@ extension TransferPass {
             let hasEarlier = transfers.contains { $0.keepsCopy && $0.slots.contains(where: transfer.slots.contains) }
             return transfer.with(
                 "the copy on node \(target.hostname) was not complete when its source was lost"
-                    + (hasEarlier ? "; `swarmctl volume use` continues with an earlier one" : ""))
+                    + (hasEarlier ? "; \(Remedy.useVolume) continues with an earlier one" : ""))
         }
         if let shortfall = tables.shortfall(of: transfer) {
             return transfer.with(
                 "the copy on node \(target.hostname) has the data of \(dataTime.rfc3339), which \(shortfall): "
-                    + "`swarmctl volume move --force \(source.hostname)/\(transfer.volumes[0]) \(target.hostname)` uses it"
+                    + "\(Remedy.forceMove("\(source.hostname)/\(transfer.volumes[0])", target.hostname)) uses it"
             )
         }
         return takeOver(transfer, from: source, to: target, group, dataTime)

@@ -89,16 +89,16 @@ extension ClusterTables {
             let folders = heldFolders(of: task, on: home.id).joined(separator: " and ")
             text +=
                 folders.isEmpty
-                ? "; `swarmctl volume move` takes them to another node"
-                : "; copy \(folders) to another node with `rsync -a --delete`, and then `swarmctl volume move` takes "
+                ? "; \(Remedy.moveVolume) takes them to another node"
+                : "; copy \(folders) to another node with `rsync -a --delete`, and then \(Remedy.moveVolume) takes "
                     + "them there"
         }
         if home.status.state != .ready, services[task.serviceID]?.volumeBindings.isEmpty == false {
-            text += "; `swarmctl volume use \(task.serviceName)` lists the data that it can continue with"
+            text += "; \(Remedy.useVolume(task.serviceName)) lists the data that it can continue with"
         }
         if services[task.serviceID]?.spec.standbyInterval != nil {
             if home.status.state == .down {
-                text += "; `swarmctl volume ls --cluster` shows whether a standby copy can take over"
+                text += "; \(Remedy.listClusterVolumes) shows whether a standby copy can take over"
             }
         } else if services[task.serviceID]?.spec.isSticky != true {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
@@ -153,7 +153,7 @@ extension ClusterTables {
         }
         return creators.map(\.serviceName).min().map {
             "it shares a volume with service \($0), whose task waits for node \(node.hostname); "
-                + "`swarmctl node rm` gives that node up"
+                + "\(Remedy.removeNode) gives that node up"
         }
     }
 

@@ -68,7 +68,7 @@ public enum VolumeMoves {
             if other.target == to { return (cluster, other) }
             guard other.isOfDrain, other.phase == .copying else {
                 let name = tables.nodes[other.target]?.hostname ?? "\(other.target)"
-                throw refuse("it is moving to node \(name); `swarmctl volume move --cancel \(volume)` ends that")
+                throw refuse("it is moving to node \(name); \(Remedy.cancelMove(volume)) ends that")
             }
             cluster.transfers = cluster.transfers.map { $0.id == other.id ? tables.withdrawn($0, "", at: now) : $0 }
         }
@@ -95,7 +95,7 @@ public enum VolumeMoves {
             throw Failure(
                 .failedPrecondition,
                 "the volume \(volume) moves because node \(name) is drained: "
-                    + "`swarmctl node update --availability active \(name)` ends that")
+                    + "\(Remedy.makeNodeAvailable(name)) ends that")
         }
         cluster.transfers = cluster.transfers.map {
             $0.id == move.id ? tables.withdrawn($0, "it was cancelled on request", at: now) : $0
@@ -114,7 +114,7 @@ public enum VolumeMoves {
             throw Failure(
                 .failedPrecondition,
                 "the tasks of \(volume) also use \(missing), and wait for it: "
-                    + "`swarmctl volume restore \(node.hostname)/\(missing)` lets them start")
+                    + "\(Remedy.restoreVolume("\(node.hostname)/\(missing)")) lets them start")
         }
         keepAside(group.volumes, on: target, &cluster, now: now)
         let transfer = VolumeTransfer(
@@ -132,7 +132,7 @@ public enum VolumeMoves {
             return !target.satisfies(task.spec.placement) && target.satisfies(service.spec.task.placement)
         }
         guard let name = former?.serviceName else { return "" }
-        return "; only its new version can: run `swarmctl service scale \(name)=0`, move the volume, and scale back"
+        return "; only its new version can: run \(Remedy.scale(name, 0)), move the volume, and scale back"
     }
 
     /// Says how to go on without a down node, for a user who has named a target without a complete copy.
@@ -142,10 +142,10 @@ public enum VolumeMoves {
         for transfer in transfers where transfer.phase.isSending || transfer.keepsCopy {
             guard let node = tables.nodes[transfer.target], node.copy(for: transfer)?.dataTime != nil else { continue }
             return "the standby copy is on node \(node.hostname): "
-                + "`swarmctl volume move --force \(source.hostname)/\(volume) \(node.hostname)` uses it"
+                + "\(Remedy.forceMove("\(source.hostname)/\(volume)", node.hostname)) uses it"
         }
-        return "there is no standby copy; `swarmctl volume restore` uses a backup, and "
-            + "`swarmctl volume use SERVICE` lists all that is left"
+        return "there is no standby copy; \(Remedy.restoreVolume) uses a backup, and "
+            + "\(Remedy.useVolume("SERVICE")) lists all that is left"
     }
 
     private static func subjects(

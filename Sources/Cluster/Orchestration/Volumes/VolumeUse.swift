@@ -206,7 +206,7 @@ public struct VolumeUse {
         if let barred = sharers.first(where: { !node.satisfies($0.service.spec.task.placement) }) {
             throw refusal(
                 "the placement of \(barred.service.spec.name) excludes node \(node.hostname). Change its constraints, "
-                    + "or take the volume to another node with `swarmctl volume move`")
+                    + "or take the volume to another node with \(Remedy.moveVolume)")
         }
         if node.volumes.named(mount.name(on: node))?.isMounted == true {
             throw refusal("its volume has a driver or options on node \(node.hostname)")
@@ -256,8 +256,8 @@ public struct VolumeUse {
             ).cluster
         } else if mount.present(in: tables)?.node.id == source.id {
             throw refusal(
-                "that is a copy of the volume on \(source.hostname), which is newer. `swarmctl volume move "
-                    + "\(source.hostname)/\(name) \(target.hostname)` loses nothing")
+                "that is a copy of the volume on \(source.hostname), which is newer. \(Remedy.moveVolume("\(source.hostname)/\(name)", target.hostname))"
+                    + " loses nothing")
         } else {
             let taken = transfer.takenOver(withDataOf: copy.time, at: now)
             cluster.transfers = cluster.transfers.map { $0.id == taken.id ? taken : $0 }
@@ -336,8 +336,8 @@ public struct VolumeUse {
             if transfer.phase != .cancelled, isFromNode || !slots.isDisjoint(with: transfer.slots) {
                 if transfer.phase.isMoving, tables.nodes[transfer.source]?.status.state == .ready {
                     throw refusal(
-                        "\(transfer.volumes[0]) is moving. Wait for that, or run `swarmctl volume move --cancel "
-                            + "\(transfer.volumes[0])`")
+                        "\(transfer.volumes[0]) is moving. Wait for that, or run \(Remedy.cancelMove(transfer.volumes[0]))"
+                    )
                 }
                 if isFromNode || transfer.phase.isSending { continue }
                 if transfer.phase == .switched { transfer = transfer.entering(.takenOver, at: now) }

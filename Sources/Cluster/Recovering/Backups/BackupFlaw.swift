@@ -25,7 +25,7 @@ extension ClusterTables {
             let disks = (data.source?.mountPoints ?? []).filter { !decided.contains($0) }
             if !disks.isEmpty {
                 let text = "\(backup) can lack the disks that are mounted inside it: \(disks.joined(separator: ", "))"
-                let remedy = "Bind each by itself, or run `swarmctl kit exclude PATH`."
+                let remedy = "Bind each by itself, or run \(Remedy.excludeFromKit("PATH"))."
                 flaws.append(BackupFlaw(data: data, text: text, remedy: remedy, stacks: stacks))
             }
             let writers = data.cover == .kit ? unpausedWriters(of: data.name, on: node, scope) : []

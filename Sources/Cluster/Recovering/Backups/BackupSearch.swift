@@ -49,7 +49,7 @@ public struct BackupSearch: Sendable {
                 continue
             }
             guard let last = BackupChoice.latest(of: own), tables.hasLostMaker(of: last) else { continue }
-            let restore = "`swarmctl volume restore \(mount.name)`"
+            let restore = "\(Remedy.restoreVolume(mount.name))"
             var advice = "it starts empty; " + mount.remedy(from: mount.name, at: String(last.shortID))
             if canAwait, isFirm && mount.slot > 0 || isAwaitedByAll(last) || tables.awaitsBackup(of: mount.name) {
                 var entry = AwaitedData.Volume(name: mount.name, nodes: isFirm ? 1 : own.hostCount)
@@ -57,10 +57,10 @@ public struct BackupSearch: Sendable {
                 awaited.append(entry)
                 // The client prints a service's warnings only after its hook has run.
                 if hasHook { continue }
-                advice = "its tasks wait for \(restore), or for `swarmctl volume create \(mount.name)` to start empty"
+                advice = "its tasks wait for \(restore), or for \(Remedy.createVolume(mount.name)) to start empty"
             }
             if canBind, mount.slot > 0 {
-                advice = "its task waits for \(restore), or for `swarmctl volume use \(spec.name) --empty`"
+                advice = "its task waits for \(restore), or for \(Remedy.startEmpty(spec.name))"
                 bindings.append(
                     VolumeBinding(
                         slot: mount.slot, target: mount.target, volume: mount.name,

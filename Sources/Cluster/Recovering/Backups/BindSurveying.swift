@@ -110,7 +110,7 @@ extension ClusterTables {
         known += nodes.sorted.flatMap { coverage(on: $0, surveyed) }.map(\.name)
         guard !isIncluded || known.contains(name) || kitScope.excluded.contains(name) else {
             throw Failure(
-                .invalidArgument, "no container or service mounts \(name): `swarmctl kit check` lists the names")
+                .invalidArgument, "no container or service mounts \(name): \(Remedy.checkKit) lists the names")
         }
         next.kitScope.included = (kitScope.included.filter { $0 != name } + (isIncluded ? [name] : [])).sorted()
         next.kitScope.excluded = (kitScope.excluded.filter { $0 != name } + (isIncluded ? [] : [name])).sorted()

@@ -33,13 +33,13 @@ extension ClusterTables {
                 $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
             }.compactMap(\.dataPath)
         }.filter { path in !decided.contains { (path + "/").hasPrefix($0 + "/") } }
-        let choice = "decide with `swarmctl kit include PATH` or"
+        let choice = "decide with \(Remedy.includeInKit("PATH")) or"
         let lists = [
             (open, "these binds are NOT backed up; \(choice)"),
             (read, "these binds are read-only and not backed up; \(choice)"),
         ]
         return lists.filter { !$0.0.isEmpty }.map { paths, text in
-            "\(text) `swarmctl kit exclude PATH`: " + Set(paths).sorted().joined(separator: ", ")
+            "\(text) \(Remedy.excludeFromKit("PATH")): " + Set(paths).sorted().joined(separator: ", ")
         } + nodes.sorted.flatMap { backupFlaws(on: $0, scope) }.map { "\($0.text). \($0.remedy)" }
     }
 

@@ -8,7 +8,7 @@ extension ClusterTables {
     public func repository(at location: String) throws -> BackupRepository {
         if let repository = cluster?.repository(at: location) { return repository }
         let name = BackupRepository.name(of: location)
-        throw Failure(.notFound, "the cluster has no repository \(name): run `swarmctl volume repository add \(name)`")
+        throw Failure(.notFound, "the cluster has no repository \(name): run \(Remedy.addRepository(name))")
     }
 
     public func onlyRepository(option: String = "--to") throws -> BackupRepository {
@@ -24,7 +24,7 @@ extension ClusterTables {
     public func allRepositories() throws -> [BackupRepository] {
         if let all = cluster?.repositories, !all.isEmpty { return all }
         throw Failure(
-            .failedPrecondition, "the cluster has no repository: run `swarmctl volume repository add LOCATION`")
+            .failedPrecondition, "the cluster has no repository: run \(Remedy.addRepository("LOCATION"))")
     }
 
     public func clusterAdding(_ repository: BackupRepository) throws -> Cluster {
@@ -53,7 +53,7 @@ extension ClusterTables {
         }
         guard stored.kit?.repository != name else {
             throw Failure(
-                .conflict, "the repository \(name) is in use by the recovery kit: run `swarmctl kit disable` first")
+                .conflict, "the repository \(name) is in use by the recovery kit: run \(Remedy.disableKit) first")
         }
         let users = users(ofRepository: name).joined(separator: ", ")
         guard users.isEmpty else {
@@ -83,7 +83,7 @@ extension ClusterTables {
         guard id == cluster?.id.description else {
             throw Failure(
                 .conflict,
-                "the file is the kit of another cluster, which `swarmctl restore --kit` brings back: name another file")
+                "the file is the kit of another cluster, which \(Remedy.restoreFromKit) brings back: name another file")
         }
         _ = try clusterAdding(kit.stateRepository ?? repository)
         var (stored, kit) = (try clusterAdding(repository), kit)
@@ -97,7 +97,7 @@ extension ClusterTables {
                 throw Failure(
                     .conflict,
                     "the cluster has another recovery kit, for \(present.places): to replace it, run "
-                        + "`swarmctl kit disable` first")
+                        + "\(Remedy.disableKit) first")
             }
             present.stateRepository = kit.stateRepository
             kit = present

@@ -155,7 +155,7 @@ public struct RestorePlanning: Sendable {
         let (own, idle) = (tables.cluster?.incarnation, idleTime)
         guard var choice = try BackupChoice(among: found, replacing: present, own: own, idleSince: idle) else {
             throw Failure(
-                .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
+                .notFound, "the volume \(volume.name) has no backup\(wanted): see \(Remedy.listBackups)")
         }
         // Only a plan can carry the warning. Data that a slot runs on is passed over only by a user.
         let bound = tables.services.sorted.flatMap(\.volumeBindings).map(\.identity.lineage)
@@ -260,7 +260,7 @@ public struct RestorePlanning: Sendable {
                 return age.isEmpty
                     ? nil : "\(node.hostname) is out of reach, and had a standby copy from \(time.rfc3339)\(age)"
             }
-            let move = "; `swarmctl volume move --force \(restore.name) \(node.hostname)` continues with it instead"
+            let move = "; \(Remedy.forceMove(restore.name, node.hostname)) continues with it instead"
             return "\(node.hostname) has a standby copy from \(time.rfc3339)\(age): it is kept under another name"
                 + (tables.holders(ofVolume: restore.name).isEmpty ? "" : move)
         }
@@ -277,7 +277,7 @@ public struct RestorePlanning: Sendable {
                 .unavailable,
                 "\(holder.hostname), which has the volume \(volume.name), is \(holder.status.state): wait until it is ready "
                     + "or down. If its machine is gone, scale the volume's services to 0, so that they do not start on an "
-                    + "empty one, and run `swarmctl node rm --force \(holder.id)`")
+                    + "empty one, and run \(Remedy.forceRemoveNode(holder.id))")
         }
         guard volume.holder != nil else {
             throw Failure(
@@ -339,12 +339,12 @@ public struct RestorePlanning: Sendable {
         var (stop, start) = ([String](), [String]())
         for spec in services {
             if case .replicated(let replicas) = spec.mode {
-                stop.append("`swarmctl service scale \(spec.name)=0`")
-                start.append("`swarmctl service scale \(spec.name)=\(replicas)`")
+                stop.append("\(Remedy.scale(spec.name, 0))")
+                start.append("\(Remedy.scale(spec.name, replicas))")
             } else {
                 let constraint = "node.id!=\(node.id) \(spec.name)"
-                stop.append("`swarmctl service update --constraint-add \(constraint)`")
-                start.append("`swarmctl service update --constraint-rm \(constraint)`")
+                stop.append("\(Remedy.addConstraint(constraint))")
+                start.append("\(Remedy.removeConstraint(constraint))")
             }
         }
         throw Failure(
@@ -381,7 +381,7 @@ public struct RestorePlanning: Sendable {
             if case .unreachable(let grantor) = fence, let obstacle = fence.obstacle(in: tables) {
                 notes.append(
                     "\(obstacle): the tasks start only when one of them is back, or after "
-                        + "`swarmctl node rm --force \(grantor)`")
+                        + "\(Remedy.forceRemoveNode(grantor))")
             }
         }
         return notes

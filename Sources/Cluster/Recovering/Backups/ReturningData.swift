@@ -51,7 +51,7 @@ extension ClusterTables {
                     if isSafe, mount?.name ?? data.name == data.name { continue }
                     let remedy =
                         mount?.remedy(from: data.name, at: heir.meta.createdAt.rfc3339)
-                        ?? "`swarmctl volume restore \(data.name) --as NEW` makes a volume to mount instead"
+                        ?? "\(Remedy.restoreVolumeAs(data.name, "NEW")) makes a volume to mount instead"
                     warnings.append(
                         "\(service.spec.name) may start empty on another node, although \(data.name) of \(node.hostname) has a "
                             + "backup. If it does, \(remedy)")
@@ -60,6 +60,6 @@ extension ClusterTables {
         }
         let more = warnings.count - Self.namedEmptyStarts
         return Array(warnings.prefix(Self.namedEmptyStarts))
-            + (more > 0 ? ["\(more) more may start empty: compare them with `swarmctl volume ls --backups`"] : [])
+            + (more > 0 ? ["\(more) more may start empty: compare them with \(Remedy.listBackups)"] : [])
     }
 }

@@ -15,7 +15,7 @@ public struct VolumeReference: Sendable {
     public var holder: Node? { holders.first { node == nil || $0.id == node?.id } }
 
     public var absence: Failure {
-        Failure(.notFound, "there is no volume \(text) in a node's folder: see `swarmctl volume ls --cluster`")
+        Failure(.notFound, "there is no volume \(text) in a node's folder: see \(Remedy.listClusterVolumes)")
     }
 
     public init(_ text: String, name: String, node: Node?, in tables: ClusterTables) {

@@ -150,7 +150,7 @@ extension ClusterTables {
     public func outlook(without item: LostData) -> String {
         if item.services.isEmpty { return "" }
         let waits = storedVolumes { item.isBound(by: $0.binding) }.contains { waitsWithoutBackup($0.binding, $0) }
-        let need = item.isFolder ? "until the folder is on a node" : "for `swarmctl volume use`"
+        let need = item.isFolder ? "until the folder is on a node" : "for \(Remedy.useVolume)"
         return ": the tasks of \(item.services.joined(separator: ", ")) "
             + (waits ? "wait \(need)" : "start without its files")
     }

@@ -99,7 +99,7 @@ public struct RecoveryMachine: Sendable {
         guard let item = attempt.open.first else { return .store(.settled(attempt.group, on: node.id)) }
         guard attempt.reportDeadline == nil else { return .wait }
         guard let repository = tables.cluster?.repository(at: item.repository) else {
-            onFailure("its repository was removed: run `swarmctl volume repository add \(item.repository)`", now: now)
+            onFailure("its repository was removed: run \(Remedy.addRepository(item.repository))", now: now)
             return step(tables, now: now)
         }
         let backup = StoredBackup(

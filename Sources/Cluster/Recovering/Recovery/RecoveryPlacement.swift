@@ -97,11 +97,12 @@ extension ClusterTables {
                     removed += ["--constraint-rm", constraint.description]
                 }
             }
-            if !removed.isEmpty { commands.append(["service", "update", "--detach"] + removed + [spec.name]) }
+            if !removed.isEmpty { commands.append(Remedy.updateService.words() + ["--detach"] + removed + [spec.name]) }
         }
         let labels = host.spec.labels.filter { node.spec.labels[$0.key] == nil }.map { "\($0.key)=\($0.value)" }
             .sorted()
-        return (labels.isEmpty ? [] : [["node", "update"] + labels.flatMap { ["--label-add", $0] } + [node.hostname]])
-            + commands
+        if labels.isEmpty { return commands }
+        let options = labels.flatMap { ["--label-add", $0] }
+        return [Remedy.updateNode.words() + options + [node.hostname]] + commands
     }
 }

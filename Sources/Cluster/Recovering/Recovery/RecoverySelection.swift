@@ -46,7 +46,7 @@ public struct RecoverySelection: Sendable {
                 {
                     warnings.append(
                         "\(source.data.title) is not restored, as only that worker has named the path: check it, and run "
-                            + "`swarmctl volume restore NODE//PATH`")
+                            + "\(Remedy.restoreVolume("NODE//PATH"))")
                     continue
                 }
                 let policy = tables.nodes[source.data.node].flatMap { tables.backupPolicy(of: name, on: $0) }

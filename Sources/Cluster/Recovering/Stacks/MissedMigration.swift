@@ -33,16 +33,16 @@ extension ClusterTables {
                 let text =
                     "The data of \(oldest.name) is older than \(run.title) of \(run.time.rfc3339). "
                     + "If the present version needs that migration, run it again"
-                let command = "swarmctl service \(run.verb) \(service.spec.name)"
+                let command = run.remedy.line(service.spec.name)
                 found.append((run.time, MissedMigration(text: text, command: command)))
             }
         }
         return found.sorted { $0.time < $1.time }.map(\.migration)
     }
 
-    private func runs(of service: Service) -> [(time: Timestamp, title: String, verb: String)] {
+    private func runs(of service: Service) -> [(time: Timestamp, title: String, remedy: Remedy)] {
         let spec = service.spec
-        var runs: [(time: Timestamp, title: String, verb: String)] = []
+        var runs: [(time: Timestamp, title: String, remedy: Remedy)] = []
         if preDeployHook(of: spec) != nil {
             let ends = deployments(ofStack: spec.stack ?? "").flatMap { deployment in
                 deployment.steps.filter { $0.kind == .hook && $0.subject == spec.name && $0.state == .done }
@@ -50,11 +50,11 @@ extension ClusterTables {
             }
             // Once its deployment has left the history, the hook's time is at most that of the service's last change.
             let time = ends.max() ?? revisions(of: .service(service.id)).map(\.since).max() ?? service.meta.createdAt
-            runs.append((time, "\(spec.name)'s x-pre-deploy", "run --pre-deploy"))
+            runs.append((time, "\(spec.name)'s x-pre-deploy", .runPreDeploy))
         }
         let completed = tasks(of: service.id).filter { $0.status.state == .complete && $0.desiredState <= .running }
         if spec.isSetUp, let time = completed.map(\.status.timestamp).max() {
-            runs.append((time, "\(spec.name)'s run", spec.mode.isJob ? "run" : "update --force"))
+            runs.append((time, "\(spec.name)'s run", spec.mode.isJob ? .runJob : .restartService))
         }
         return runs
     }

@@ -65,7 +65,7 @@ extension ClusterTables {
             let backups = nodes[record.binding.node]?.description?.backups?.kit ?? []
             return backups.contains { $0.status.savedAt != nil && (record.name + "/").hasPrefix($0.name + "/") }
         }
-        let advice = "if its data is lost, `swarmctl stack restore \(stack)` takes the stack back to its backups; "
+        let advice = "if its data is lost, \(Remedy.restoreStack(stack)) takes the stack back to its backups; "
         return (isSaved ? advice : "") + task.status.error
     }
 }

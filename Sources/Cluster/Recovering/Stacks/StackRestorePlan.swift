@@ -24,12 +24,12 @@ public struct StackRestorePlan: Sendable {
     public init(of stack: String, without omitted: [String], in tables: ClusterTables, now: Timestamp) throws {
         (self.tables, self.omitted) = (tables, omitted)
         guard let cluster = tables.cluster, !tables.services(ofStack: stack).isEmpty else {
-            throw Failure(.notFound, "stack \(stack) not found: deploy it first, or see `swarmctl stack ls`")
+            throw Failure(.notFound, "stack \(stack) not found: deploy it first, or see \(Remedy.listStacks)")
         }
         if let refusal = StoredFeature.refusal(of: [.stackRestore], in: tables) { throw refusal }
         if let open = cluster.openRestore {
             throw Failure(
-                .conflict, "a restore of \(open.stack) is under way: `swarmctl stack restore \(open.stack)` follows it")
+                .conflict, "a restore of \(open.stack) is under way: \(Remedy.restoreStack(open.stack)) follows it")
         }
         if let obstacle = tables.obstacle(toStopping: stack) { throw Failure(.conflict, obstacle) }
         (restore.stack, restore.lineage, restore.since) = (stack, cluster.lineage, now)
@@ -94,7 +94,7 @@ public struct StackRestorePlan: Sendable {
         let mounted = tables.services(ofStack: restore.stack).flatMap(\.spec.task.container.mounts)
         for name in Set(mounted.compactMap(\.folderName)).intersection(all.map(\.volume)).sorted()
         where tables.holders(ofVolume: name).isEmpty {
-            warnings.append("no node has \(name): `swarmctl volume restore \(name)` brings it back")
+            warnings.append("no node has \(name): \(Remedy.restoreVolume(name)) brings it back")
         }
     }
 
@@ -119,7 +119,7 @@ public struct StackRestorePlan: Sendable {
     /// The changes that begin the restore.
     public func changes() throws -> [Change] {
         guard var cluster = tables.cluster, !restore.items.isEmpty else {
-            let lines = ["stack \(restore.stack) has no backup to restore: see `swarmctl volume ls --backups`"]
+            let lines = ["stack \(restore.stack) has no backup to restore: see \(Remedy.listBackups)"]
             throw Failure(.notFound, (lines + warnings).joined(separator: "\n"))
         }
         guard restore.items.count <= StackRestoreLimits.items else {
@@ -190,7 +190,7 @@ public struct StackRestorePlan: Sendable {
         case .around(let id):
             guard let named = all.last(where: { $0.id.hasPrefix(id) }) else {
                 throw Failure(
-                    .notFound, "stack \(restore.stack) has no backup \(id): see `swarmctl volume ls --backups`")
+                    .notFound, "stack \(restore.stack) has no backup \(id): see \(Remedy.listBackups)")
             }
             func distance(_ other: StoredBackup) -> Duration { max(other.time - named.time, named.time - other.time) }
             return own.first { $0.id == named.id } ?? own.last { $0.moment != nil && $0.moment == named.moment }
@@ -218,7 +218,7 @@ public struct StackRestorePlan: Sendable {
             throw Failure(
                 .failedPrecondition,
                 "the node of \(data.title) is not ready: wait for it, bring the data to another node with "
-                    + "`swarmctl volume restore \(data.name)`, \(wayOut)")
+                    + "\(Remedy.restoreVolume(data.name)), \(wayOut)")
         }
         let users = tables.coverage(on: node).filter { data.includes($0.name) }.flatMap(\.services)
         let running = Set(tables.tasks(on: node.id).filter { !$0.status.state.isTerminal }.map(\.serviceID))

@@ -10,7 +10,7 @@ public struct DiskFull: Error, CustomStringConvertible {
         guard code == ENOSPC || code == EDQUOT else { return nil }
     }
 
-    public var description: String { "the disk is full: make room, for example with `swarmctl system prune`" }
+    public var description: String { "the disk is full: make room, for example with \(Remedy.prune)" }
 }
 
 extension Failure {

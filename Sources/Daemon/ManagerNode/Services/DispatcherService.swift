@@ -181,7 +181,7 @@ extension IfKnown<ManagerMessage> {
     fileprivate static func parted(from address: String) -> Self {
         .keptOut(
             "the manager at \(address) leads another state of this swarm, since `recover` or `restore` made two of one, and this "
-                + "manager keeps its own state. Where the other one is to stay, `swarmctl leave --force` here and join it; where "
+                + "manager keeps its own state. Where the other one is to stay, \(Remedy.forceLeave) here and join it; where "
                 + "this one is, do so there")
     }
 

@@ -102,12 +102,12 @@ struct IdentityService: RegistrableRPCService {
         guard let node = manager.roster.nodes[peer.node] else {
             throw Failure(
                 .unauthenticated,
-                "node \(peer.node) is not a member any more: `swarmctl leave --force` on it, then join again")
+                "node \(peer.node) is not a member any more: \(Remedy.forceLeave) on it, then join again")
         }
         guard node.spec.role == .worker || role == .manager else {
             throw Failure(
                 .permissionDenied,
-                "node \(node.id) is a manager: it comes back with the token that `swarmctl token manager` prints")
+                "node \(node.id) is a manager: it comes back with the token that \(Remedy.showToken("manager")) prints")
         }
         log(manager, node, request)
         if request.hasLostLog {

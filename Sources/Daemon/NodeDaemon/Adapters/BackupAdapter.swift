@@ -29,9 +29,11 @@ struct BackupAdapter: BackupPort {
             repository, node: daemon.runtime?.id, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
     }
 
-    func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws {
+    func open(_ repository: BackupRepository, usesMachineRole: Bool, isForKit: Bool) async throws {
         try repository.check(usesMachineRole: usesMachineRole)
-        try await restic(repository).open()
+        var restic = try restic(repository)
+        if isForKit { restic.occasion = .newKit }
+        try await restic.open()
     }
 
     func create(_ repository: BackupRepository) async throws { try await restic(repository).create() }

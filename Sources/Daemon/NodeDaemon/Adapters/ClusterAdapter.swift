@@ -25,7 +25,7 @@ struct ClusterAdapter: ClusterPort {
         case .locked(let node, _):
             return SwarmMembership(
                 nodeID: node.identity.node, address: node.membership.host, state: .locked,
-                error: "this manager is locked after a restart: run `swarmctl unlock`")
+                error: "this manager is locked after a restart: run \(Remedy.unlock)")
         case .member(let held, _, _): runtime = held
         }
         let failure = daemon.failure ?? runtime.manager?.failure ?? runtime.keeper.problem
@@ -53,7 +53,7 @@ struct ClusterAdapter: ClusterPort {
         if down.isEmpty { return [] }
         return [
             "the managers do not hear from \(down.sorted().joined(separator: ", ")). Tasks whose volumes are there stay, "
-                + "and serve if only swarmd is away; `swarmctl node rm` gives a node up"
+                + "and serve if only swarmd is away; \(Remedy.removeNode) gives a node up"
         ]
     }
 
@@ -66,10 +66,7 @@ struct ClusterAdapter: ClusterPort {
     private func manager() throws -> Manager {
         guard let manager = daemon.runtime?.manager else {
             if let suspension = daemon.runtime?.keeper.suspension { throw suspension }
-            throw Failure(
-                .unavailable,
-                "This node is not a swarm manager. Use \"swarmctl init\" or \"swarmctl join\" to connect this node to "
-                    + "swarm and try again.")
+            throw DockerTexts.notAManager
         }
         return manager
     }

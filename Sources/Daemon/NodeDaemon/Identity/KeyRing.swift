@@ -91,7 +91,7 @@ struct LockedNode: Sendable {
         guard let keys = KeyFile.unlock(sealedKeys, with: key, of: identity.node) else {
             throw Failure(
                 .unauthenticated,
-                "invalid key: it does not unlock this node; `swarmctl unlock-key` prints the present one on another "
+                "invalid key: it does not unlock this node; \(Remedy.showUnlockKey) prints the present one on another "
                     + "manager, and a node that was off while it was rotated needs the one before")
         }
         let credentials = try Credentials(

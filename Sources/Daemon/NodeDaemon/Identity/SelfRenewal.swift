@@ -73,8 +73,8 @@ struct LogMark {
         }
         return Failure(
             .dataLoss,
-            "\(folder.path)/raft is gone, which held this manager's copy of the cluster's state: `swarmctl join --renew TOKEN` "
-                + "with the token of `swarmctl token manager` makes it a manager again with its containers, as long as the "
+            "\(folder.path)/raft is gone, which held this manager's copy of the cluster's state: \(Remedy.rejoin) "
+                + "with the token of \(Remedy.showToken("manager")) makes it a manager again with its containers, as long as the "
                 + "other managers have a majority")
     }
 

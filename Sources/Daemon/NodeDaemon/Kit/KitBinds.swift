@@ -32,7 +32,7 @@ struct KitBinds: Sendable {
                 return (
                     .blank,
                     [
-                        "binds and plain containers are left out until all nodes are upgraded: then run `swarmctl kit create` again"
+                        "binds and plain containers are left out until all nodes are upgraded: then run \(Remedy.createKit) again"
                     ]
                 )
             }

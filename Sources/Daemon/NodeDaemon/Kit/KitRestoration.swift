@@ -72,7 +72,7 @@ struct KitRestoration: Sendable {
             var consequence = "so only a drill or --force restores it"
             if request.Force == true {
                 cluster.kit = nil
-                consequence = "so this copy makes no backups for the kit: `swarmctl kit create` begins its own"
+                consequence = "so this copy makes no backups for the kit: \(Remedy.createKit) begins its own"
             }
             warnings.append("a manager of the kit's cluster still answers at \(address), \(consequence)")
         }
@@ -83,7 +83,7 @@ struct KitRestoration: Sendable {
         }
         if until != nil || request.Backups?.contains(where: state.id.hasPrefix) == true, !recovery.isDrill {
             let paused = try restoring.tables.pauseSources(at: Clock.wallTime)
-            warnings += paused.map { "\($0) stays at its restored commit until `swarmctl git resume \($0)`" }
+            warnings += paused.map { "\($0) stays at its restored commit until \(Remedy.resumeSource($0))" }
         }
         warnings += manifest.fileFaults
         warnings += manifest.missingImages.map { "the image \($0) is in no backup: deploy its stack again" }

@@ -140,8 +140,9 @@ final class KitRestoreAdapter: KitRestorePort {
         }
         report(.init("Downloading \(data.title)"))
         do {
-            try await BackupAdapter(daemon: daemon).restic(repository).restore(data.snapshot, into: staging) {
-                progress in
+            var restic = try BackupAdapter(daemon: daemon).restic(repository)
+            restic.occasion = .recovery
+            try await restic.restore(data.snapshot, into: staging) { progress in
                 var line = Docker.KitRestoreLine(data.title)
                 (line.Current, line.Total) = (min(progress.doneBytes, data.bytes), data.bytes)
                 report(line)
@@ -150,12 +151,10 @@ final class KitRestoreAdapter: KitRestorePort {
             let earlier = plan.backups.last {
                 $0.volume == data.name && $0.host == data.hostname && $0.time < data.savedAt
             }
-            // The usual remedy needs a cluster.
-            let reason = failure.message.split(separator: ": `swarmctl volume repository check`").first ?? ""
             let other = earlier.map { "take that of \($0.time.rfc3339) with --backup \($0.shortID), or " } ?? ""
             throw Failure(
                 failure.code,
-                "cannot download \(data.title): \(reason)\nNo data was changed: try again. If this backup is damaged, \(other)leave "
+                "cannot download \(data.title): \(failure.message)\nNo data was changed: try again. If this backup is damaged, \(other)leave "
                     + "it out with --without \(data.title)")
         }
         report(.init("Downloaded \(data.title)"))

@@ -150,7 +150,7 @@ struct KitStore: Sendable {
         for login in (file.Logins ?? [:]).values.map({ BackupRepository($0, addedAt: .zero) })
         where try await !login.logsIn(stateFolder: daemon.folder.path, runFolder: daemon.settings.run) {
             throw Failure(
-                .failedPrecondition, "the file's SSH keys no longer fit \(login.name): run `swarmctl kit create` again")
+                .failedPrecondition, "the file's SSH keys no longer fit \(login.name): run \(Remedy.createKit) again")
         }
         if kit.stateRepository != nil { try await restic(file.repository).open() }
         return try await read(states[states.count - 1].id).manifest

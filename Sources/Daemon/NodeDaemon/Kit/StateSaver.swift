@@ -74,7 +74,7 @@ actor StateSaver {
         let now = Clock.wallTime
         let tables = try await manager.freshTables()
         guard let cluster = tables.cluster, let kit = cluster.kit, let repository = cluster.stateRepository else {
-            throw Failure(.failedPrecondition, "the cluster has no recovery kit: run `swarmctl kit create`")
+            throw Failure(.failedPrecondition, "the cluster has no recovery kit: run \(Remedy.createKit)")
         }
         do {
             let restic = try Restic(

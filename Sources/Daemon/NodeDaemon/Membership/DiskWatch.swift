@@ -16,8 +16,8 @@ final class DiskWatch: Sendable {
     /// Nil while the disk has room.
     var warning: String? {
         shortage.withLock { $0 }.map {
-            "this node's disk is full: \(folder) is out of \($0.rawValue). `swarmctl status` and `swarmctl system df` "
-                + "show what uses it, and `swarmctl system prune` removes unused containers and images"
+            "this node's disk is full: \(folder) is out of \($0.rawValue). \(Remedy.status) and \(Remedy.showDiskUsage) "
+                + "show what uses it, and \(Remedy.prune) removes unused containers and images"
         }
     }
 

@@ -37,7 +37,7 @@ struct FailedJoin {
         return Failure(
             failure.code,
             "\(failure); the managers had admitted this node, and still list it as \(node) (\(rest)): join again to replace "
-                + "that entry, or remove it there with `swarmctl node rm`")
+                + "that entry, or remove it there with \(Remedy.removeNode)")
     }
 }
 

@@ -128,7 +128,7 @@ struct Joining {
     func warning(_ admission: Admission) -> String? {
         guard !labels.isEmpty, !admission.gaveLabels else { return nil }
         return "the manager that admitted this node runs an earlier version, which gives no labels to nodes that join: "
-            + "`swarmctl node update --label-add` on a manager does"
+            + "\(Remedy.labelNode) on a manager does"
     }
 
     /// The new member's credentials.

@@ -34,7 +34,7 @@ struct Leaving {
                 guard heirs.isEmpty else {
                     throw Failure(
                         .failedPrecondition,
-                        "another manager is still receiving the swarm's state: leave once `swarmctl node ls` calls it Reachable, or "
+                        "another manager is still receiving the swarm's state: leave once \(Remedy.listNodes) calls it Reachable, or "
                             + "demote it first")
                 }
                 log.notice("the last manager leaves: the cluster's state goes with it")
@@ -91,8 +91,8 @@ struct Leaving {
             }
             return Failure(
                 .failedPrecondition,
-                "this manager reaches no leader. If `swarmctl node ls` works on another manager, this one is only cut off: use "
-                    + "`--force`, then demote and remove it there. Only if the others are lost for good, run `swarmctl recover` "
+                "this manager reaches no leader. If \(Remedy.listNodes) works on another manager, this one is only cut off: use "
+                    + "`--force`, then demote and remove it there. Only if the others are lost for good, run \(Remedy.recover) "
                     + "instead: this one then has the last copy of the swarm's state, which is erased when it leaves")
         }
         let loss =
@@ -119,7 +119,7 @@ struct Leaving {
             return nil
         case .unknown(let problem):
             let warning =
-                "this node leaves without a manager's knowledge: \(problem); remove it there with `swarmctl node rm`"
+                "this node leaves without a manager's knowledge: \(problem); remove it there with \(Remedy.removeNode)"
             log.warning("\(warning)")
             return warning
         }

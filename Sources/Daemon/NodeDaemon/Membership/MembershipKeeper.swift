@@ -191,8 +191,8 @@ actor MembershipKeeper {
 
     private static let lossOfClone = Failure(
         .dataLoss,
-        "this manager was a copy of another one, so its log counts no more: `swarmctl join --renew TOKEN` with "
-            + "the token of `swarmctl token manager` makes it a manager again once the other machine is gone")
+        "this manager was a copy of another one, so its log counts no more: \(Remedy.rejoin) with "
+            + "the token of \(Remedy.showToken("manager")) makes it a manager again once the other machine is gone")
 
     var isPaused: Bool { session == nil }
 

@@ -113,7 +113,7 @@ struct NodeMembership: Sendable {
             throw Failure(
                 .dataLoss,
                 "identity/node.conf is damaged: move that folder aside (the key of the log is in it), start swarmd, and join "
-                    + "the cluster again as a new node, or `swarmctl restore BACKUP` where this was the only manager")
+                    + "the cluster again as a new node, or \(Remedy.restoreState) where this was the only manager")
         }
         self.init(
             listenAddress: listen, advertiseAddress: advertise, dataPathAddress: dataPath, dataPathPort: port,

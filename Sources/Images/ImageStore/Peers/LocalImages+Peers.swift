@@ -53,7 +53,7 @@ extension LocalImages {
     /// Adds a hint to Docker Hub errors, because the image may have been built in this cluster.
     private static func advising(_ error: any Error, _ reference: ImageReference) -> any Error {
         guard var error = error as? RegistryError, reference.registry == "docker.io" else { return error }
-        let push = "if it was made in this cluster, `swarmctl push` it on a manager"
+        let push = "if it was made in this cluster, \(Remedy.push) it on a manager"
         error.advice = error.advice.map { "\($0); \(push)" } ?? push
         return error
     }

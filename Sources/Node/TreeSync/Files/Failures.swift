@@ -15,7 +15,7 @@ func attempt<Result>(
         case ENOSPC, EDQUOT:
             throw Failure(
                 .resourceExhausted,
-                "cannot \(action()) \(path): \(error) (`swarmctl system df` tells what takes the room)")
+                "cannot \(action()) \(path): \(error) (\(Remedy.showDiskUsage) tells what takes the room)")
         case ENOENT: throw Failure(.notFound, "cannot \(action()) \(path)", cause: error)
         default: throw Failure(.failedPrecondition, "cannot \(action()) \(path)", cause: error)
         }
@@ -63,7 +63,7 @@ struct DiskAllowance {
                 throw Failure(
                     .resourceExhausted,
                     "cannot write \(path): the disk is full: \(room.freeBytes >> 20) MiB are left, and copies leave "
-                        + "\(room.reservedBytes >> 20) MiB free for the cluster's state (`swarmctl system df` tells what takes the room)"
+                        + "\(room.reservedBytes >> 20) MiB free for the cluster's state (\(Remedy.showDiskUsage) tells what takes the room)"
                 )
             }
             bytesLeft = max(bytes, min(room.usableBytes, TreeSyncLimits.roomCheckBytes))

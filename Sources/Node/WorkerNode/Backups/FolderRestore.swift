@@ -46,8 +46,8 @@ public struct FolderRestore: Sendable {
             throw Failure(
                 .failedPrecondition,
                 "cannot restore \(path), which is a mount point or leads to another disk: a restore renames the folder. Mount "
-                    + "that disk at \(parent) or above instead, or get the files with `swarmctl volume restore \(path) --as "
-                    + "\(path)/restored` and move them up. --without leaves the folder out of other restores")
+                    + "that disk at \(parent) or above instead, or get the files with \(Remedy.restoreVolumeAs(path, "\(path)/restored"))"
+                    + " and move them up. --without leaves the folder out of other restores")
         }
     }
 

@@ -21,7 +21,7 @@ public struct StagedRestore: Sendable {
     public func checkReplaceable() throws {
         try folder?.checkReplaceable()
         if let user = volumes.users(of: name).first {
-            throw Failure(.conflict, "the volume \(name) is in use here: run `swarmctl rm --force \(user.name)`")
+            throw Failure(.conflict, "the volume \(name) is in use here: run \(Remedy.forceRemoveContainer(user.name))")
         }
     }
 

@@ -430,7 +430,8 @@ public final class VolumeBackups: Sendable {
         let users = volumes.users(of: volume.name)
         if users.isEmpty { return }
         let containers = users.filter { $0.kind == .container }.map(\.name).joined(separator: " ")
-        let advice = containers.isEmpty ? "wait until it has stopped" : "run `swarmctl rm --force \(containers)` there"
+        let advice =
+            containers.isEmpty ? "wait until it has stopped" : "run \(Remedy.forceRemoveContainer(containers)) there"
         throw Failure(
             .conflict,
             "the volume \(volume.name) on \(hostname) is in use by \(users.map(\.name).joined(separator: ", ")): "

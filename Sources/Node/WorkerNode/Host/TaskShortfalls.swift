@@ -109,7 +109,7 @@ struct BareMountPoint {
         let start = isMounted ? "Its files there are hidden now" : "Save its files there, which the mount will hide"
         // Only a problem has a command of its own.
         let restart =
-            kinds.contains(.mount) ? "" : " Otherwise mount it, and run swarmctl service update --force SERVICE."
+            kinds.contains(.mount) ? "" : " Otherwise mount it, and run \(Remedy.restartService.line("SERVICE"))."
         return Shortfall(
             kinds.contains(.mount) ? .mount : .innerMount,
             reason: "\(path) is in /etc/fstab, but "

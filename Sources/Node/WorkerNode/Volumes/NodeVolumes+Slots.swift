@@ -112,7 +112,7 @@ extension NodeVolumes {
             guard Clock.now < end else {
                 let remedy =
                     other.serviceName.flatMap { $0 == claims[container]?.user.serviceName ? nil : $0 }
-                    .map { "if this service replaces \($0), run `swarmctl service rm \($0)`" }
+                    .map { "if this service replaces \($0), run \(Remedy.removeService($0))" }
                     ?? "stop it first, or give the service the label \(SlotHomes.label)=false, with which each task "
                     + "gets an empty volume"
                 throw Failure(

@@ -25,20 +25,20 @@ enum VolumeConflict {
             throw Failure(
                 .conflict,
                 "the volume \(volume.name) exists with other options (\(text(known.options)), not \(text(wanted.options))): "
-                    + "`swarmctl volume rm \(volume.name)` forgets them on this node"
+                    + "\(Remedy.removeVolume(volume.name)) forgets them on this node"
                     + (known.driver.isEmpty ? "; what it mounts keeps its data" : ", and removes its data"))
         }
         throw Failure(
             .conflict,
             "the volume name \(volume.name) must be unique: the driver \(known.driverName) already has it, and \(wanted.driverName) "
-                + "is asked for; take another name, or first remove the volume, which can delete its data: swarmctl volume rm \(volume.name)"
+                + "is asked for; take another name, or first remove the volume, which can delete its data: \(Remedy.removeVolume.line(volume.name))"
         )
     }
 
     private static func folder(_ volume: Volume, _ wanted: VolumeDefinition, isEmpty: Bool) -> Failure {
         let name = volume.name
         let what = wanted.driver.isEmpty ? "a mount (\(text(wanted.options)))" : "one of the driver \(wanted.driver)"
-        let removal = "swarmctl volume rm \(name)"
+        let removal = Remedy.removeVolume.line(name)
         guard !isEmpty else {
             return Failure(
                 .conflict,

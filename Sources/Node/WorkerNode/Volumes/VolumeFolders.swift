@@ -73,7 +73,7 @@ struct VolumeFolders: Sendable {
             throw Failure(
                 .dataLoss,
                 "\(record(name)) is damaged: \(error.message); delete that file to keep a local volume without its labels and options. "
-                    + "`swarmctl volume rm --force \(name)` removes the volume with its data"
+                    + "\(Remedy.forceRemoveVolume(name)) removes the volume with its data"
             )
         }
         guard found.version == 1 else {

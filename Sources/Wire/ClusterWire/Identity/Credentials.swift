@@ -64,7 +64,7 @@ extension Credentials {
         guard let end = rootEnd, end < now + IdentityLimits.rootNotice else { return nil }
         return
             "the cluster's root certificate ends at \(end.rfc3339), and no node can connect after that: start all nodes and "
-            + "replace it with `swarmctl ca rotate` on a manager"
+            + "replace it with \(Remedy.rotateAuthority) on a manager"
     }
 }
 

@@ -50,11 +50,11 @@ extension JoinTokens {
             throw Failure(
                 .unauthenticated,
                 "the join token expired at \(end.rfc3339): print a new one with "
-                    + "`swarmctl token \(role == .worker ? "worker" : "manager")` on a manager")
+                    + "\(Remedy.showToken(role == .worker ? "worker" : "manager")) on a manager")
         }
         throw Failure(
             .unauthenticated,
-            "the join token is not valid any more: print the present one with `swarmctl token worker` or "
-                + "`swarmctl token manager` on a manager")
+            "the join token is not valid any more: print the present one with \(Remedy.showToken("worker")) or "
+                + "\(Remedy.showToken("manager")) on a manager")
     }
 }

@@ -31,7 +31,7 @@ public struct JoinToken: Hashable, Sendable, CustomStringConvertible {
             throw Failure(
                 .invalidArgument,
                 "this is not a join token: it has the form SWMTKN-1-DIGEST-SECRET-ADDRESSES; copy the whole line that "
-                    + "`swarmctl token worker` prints")
+                    + "\(Remedy.showToken("worker")) prints")
         }
         guard parts[1] == "1" else {
             throw Failure(
@@ -42,7 +42,7 @@ public struct JoinToken: Hashable, Sendable, CustomStringConvertible {
             throw Failure(
                 .invalidArgument,
                 "the join token is truncated or damaged: a part of it does not have its full length; copy the whole "
-                    + "line that `swarmctl token worker` prints")
+                    + "line that \(Remedy.showToken("worker")) prints")
         }
         rootDigest = parts[2]
         secret = parts[3]

@@ -111,6 +111,6 @@ public struct KeyFile: Hashable, Sendable {
         Failure(
             .dataLoss,
             "\(path) is damaged, and without its keys the node cannot take part: move that folder aside, start swarmd, and "
-                + "join the cluster again as a new node, or `swarmctl restore BACKUP` where this was the only manager")
+                + "join the cluster again as a new node, or \(Remedy.restoreState) where this was the only manager")
     }
 }

@@ -18,7 +18,7 @@ extension Authority {
             throw Failure(
                 .resourceExhausted,
                 "\(earlier.count + 1) roots are trusted already, the limit is \(IdentityLimits.trustedRoots): start the "
-                    + "nodes that earlier rotations wait for, or remove them with `swarmctl node rm`")
+                    + "nodes that earlier rotations wait for, or remove them with \(Remedy.removeNode)")
         }
         let newest =
             try own.map { try Authority.check($0, at: now) } ?? CertificateAuthority(generatingFor: cluster, at: now)

@@ -19,7 +19,7 @@ public enum ValidityProblem: Hashable, Sendable {
 
     /// Tells the user how to readmit a node whose certificate has expired.
     public static let renewal =
-        "`swarmctl join --renew TOKEN` on it, with what `swarmctl token` prints on a manager, brings it back with its tasks"
+        "\(Remedy.rejoin) on it, with what \(Remedy.showToken) prints on a manager, brings it back with its tasks"
 }
 
 extension Certificate {

@@ -64,7 +64,7 @@ extension Docker.NodeStatus {
         else { return }
         cause = .certificateExpired
         let lapse =
-            "its \(CauseText.certificateExpired) at \(end.rfc3339): run `swarmctl join --renew TOKEN` on it, unless it is a manager that still "
+            "its \(CauseText.certificateExpired) at \(end.rfc3339): run \(Remedy.rejoin) on it, unless it is a manager that still "
             + "has its state"
         Message = node.status.message.isEmpty ? lapse : "\(node.status.message); \(lapse)"
     }

@@ -260,7 +260,7 @@ extension Docker.BindOptions {
 extension Docker.Service {
     /// Says why no task of a stopped stack's service starts.
     public static func note(onStopped stack: String) -> String {
-        "stack \(stack) is stopped, so no task runs until `swarmctl stack start \(stack)`"
+        "stack \(stack) is stopped, so no task runs until \(Remedy.startStack(stack))"
     }
 
     /// Docker's client would wait for tasks without end, unless the update is complete.

@@ -77,7 +77,7 @@ extension KitFile {
         let parts = plain.split(separator: "-").drop { !$0.hasPrefix("BEGINSWARMKIT") }.map(String.init)
         guard let first = parts.first else {
             throw Failure(
-                .invalidArgument, "this is not a recovery kit: name the file that `swarmctl kit create` wrote")
+                .invalidArgument, "this is not a recovery kit: name the file that \(Remedy.createKit) wrote")
         }
         guard parts.count > 2, parts[2] == "ENDSWARMKIT" else { throw Self.damaged }
         guard first == "BEGINSWARMKIT" + Self.version else {

@@ -1,7 +1,7 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
 public import ClusterModel
-import Primitives
+public import Primitives
 
 // `GET /swarm/problems`: an extension of Docker's API. Kinds are strings, so that a client shows those of newer daemons.
 extension Docker {
@@ -122,7 +122,14 @@ extension Docker {
         /// Quoted for a shell. The user fills in words in capitals.
         public var Command: String
 
-        public init(_ purpose: String, _ words: String...) {
+        public init(_ purpose: String, _ remedy: Primitives.Remedy, _ values: any CustomStringConvertible...) {
+            self.init(purpose, words: remedy.words(values))
+        }
+
+        /// For another program's command.
+        public init(_ purpose: String, _ words: String...) { self.init(purpose, words: words) }
+
+        public init(_ purpose: String, words: [String]) {
             Purpose = purpose
             Command = words.map(Remedy.quoted).joined(separator: " ")
         }

@@ -30,7 +30,7 @@ public struct FakeBackups: BackupPort {
         return repository.name == "/damaged" ? "pack 9ac31ea8: does not exist" : nil
     }
 
-    public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
+    public func open(_ repository: BackupRepository, usesMachineRole: Bool, isForKit: Bool) throws { throw failure }
     public func saveState() throws -> (snapshot: String, manifest: KitManifest) { throw failure }
     public func surveyBinds() throws -> (scope: KitScope, faults: [String]) { throw failure }
     public func states(of kit: String, in repository: BackupRepository) throws -> [SavedFiles] { throw failure }

@@ -53,7 +53,7 @@ extension EngineAPI {
     {
         try await changeRecord(ofStack: name) { record, tables in
             if record.maintenance == nil, tables.services(ofStack: name).isEmpty {
-                throw Failure(.notFound, "stack \(name) not found: `swarmctl stack ls` shows the stacks")
+                throw Failure(.notFound, "stack \(name) not found: \(Remedy.listStacks) shows the stacks")
             }
             record.maintenance = try next(tables)
             // A deployer's page needs more than the route's access.

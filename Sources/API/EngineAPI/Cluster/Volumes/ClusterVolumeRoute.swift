@@ -163,7 +163,7 @@ extension VolumeSurvey {
             throw Failure(
                 .conflict,
                 "the volume \(name) \(problem): first remove "
-                    + "\(containers.joined(separator: ", ")) with `swarmctl rm` on \(tables.shownName(of: node))"
+                    + "\(containers.joined(separator: ", ")) with \(Remedy.removeContainer) on \(tables.shownName(of: node))"
             )
         }
     }

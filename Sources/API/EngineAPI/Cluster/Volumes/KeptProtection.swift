@@ -85,7 +85,7 @@ struct KeptProtection {
             {
                 changeLabels(at: index) { policy.labels.filter { BackupPolicy.isLabel($0.key) }.merging($0) { $1 } }
                 warnings.append(
-                    "volume \(name) keeps the command before its backups; `swarmctl stack deploy` without x-backup ends that"
+                    "volume \(name) keeps the command before its backups; \(Remedy.deployStack) without x-backup ends that"
                 )
             }
         }

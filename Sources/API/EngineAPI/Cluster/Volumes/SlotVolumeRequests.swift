@@ -141,7 +141,7 @@ private struct UseRequest {
         }
         guard let only = found.first else {
             throw Failure(
-                .notFound, "there is no volume or complete copy \(text): see `swarmctl volume ls --cluster`")
+                .notFound, "there is no volume or complete copy \(text): see \(Remedy.listClusterVolumes)")
         }
         return only
     }

@@ -108,7 +108,7 @@ extension ClusterTables {
             }
             let fate =
                 record.isProtected && spec.localVolumeTie == .firm
-                ? "waits for `swarmctl volume use \(spec.name)`" : "starts empty, unless a copy is left"
+                ? "waits for \(Remedy.useVolume(spec.name))" : "starts empty, unless a copy is left"
             let place = record.hostname.isEmpty ? "" : " on node \(record.hostname)"
             return "the data that volume \(name) had\(place) is gone: \(spec.name) \(fate)"
         }

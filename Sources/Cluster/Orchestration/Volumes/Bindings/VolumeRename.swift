@@ -24,7 +24,7 @@ public struct VolumeRename: Hashable, Sendable {
         case .usesExisting: "\(user) now mounts volume \(name) at \(target); its former data stays in volume \(former)"
         case .waits:
             "\(user) has its data in volume \(former), and no node has \(name). Its new task waits until "
-                + "`swarmctl volume use \(user) \(former)` carries the data over, or `swarmctl volume use \(user) --empty` "
+                + "\(Remedy.useVolume(user, former)) carries the data over, or \(Remedy.startEmpty(user)) "
                 + "starts it empty"
         }
     }

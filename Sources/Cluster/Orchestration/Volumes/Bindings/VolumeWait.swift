@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 /// Why a task must not start until its data returns, or a user chooses other data.
 public struct VolumeWait: Hashable, Sendable {
@@ -44,8 +45,7 @@ public struct VolumeWait: Hashable, Sendable {
             names.sorted().prefix(OrchestrationLimits.namedNodes).joined(separator: ", ")
                 + (names.count > OrchestrationLimits.namedNodes ? " and others" : "")
         }
-        let use = "`swarmctl volume use \(service)"
-        let choose = "; \(use)` lists the data that it can continue with"
+        let choose = "; \(Remedy.useVolume(service)) lists the data that it can continue with"
         return switch reason {
         case .missing(let node): "its data in the volume \(volume) is missing on node \(node)" + choose
         case .beingFilled(let node):
@@ -55,7 +55,8 @@ public struct VolumeWait: Hashable, Sendable {
             "the data of its volume \(volume) is left only as a copy, such as \(node)/\(name)" + choose
         case .onlyInBackup: "no node has its volume \(volume), but there is a backup" + choose
         case .homeRemoved:
-            "the node with its volume \(volume) was removed" + choose + ", and \(use) --empty` starts it empty"
+            "the node with its volume \(volume) was removed" + choose
+                + ", and \(Remedy.startEmpty(service)) starts it empty"
         case .branches(let nodes): "its volume \(volume) has different histories on \(list(nodes))" + choose
         case .forked(let node):
             "its volume \(volume) was written to after the cluster's restore, and node \(node) has writes from before "
@@ -63,10 +64,11 @@ public struct VolumeWait: Hashable, Sendable {
         case .scattered(let nodes): "its volumes are on different nodes: \(list(nodes))" + choose
         case .unheard(let nodes):
             "its volume \(volume) may have newer data on \(list(nodes)), not heard since the cluster was restored"
-                + choose + ", and `swarmctl node rm` gives a node up"
+                + choose + ", and \(Remedy.removeNode) gives a node up"
         case .renamed(let name):
-            "its data is in the volume \(volume), not in \(name); \(use) \(volume)` carries it over"
-        case .serviceRenamed: "a former service with its image has left data; \(use) \(volume)` carries it over"
+            "its data is in the volume \(volume), not in \(name); \(Remedy.useVolume(service, volume)) carries it over"
+        case .serviceRenamed:
+            "a former service with its image has left data; \(Remedy.useVolume(service, volume)) carries it over"
         }
     }
 }

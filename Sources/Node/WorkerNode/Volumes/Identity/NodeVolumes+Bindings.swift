@@ -14,7 +14,7 @@ extension NodeVolumes {
     }
 
     private func refusal(_ binding: VolumeBinding, _ reason: String) -> TaskFailure {
-        let failure = Failure(.failedPrecondition, "\(reason): `swarmctl volume use` chooses the data to continue with")
+        let failure = Failure(.failedPrecondition, "\(reason): \(Remedy.useVolume) chooses the data to continue with")
         return TaskFailure(failure, .volumeMissing, subject: binding.volume)
     }
 

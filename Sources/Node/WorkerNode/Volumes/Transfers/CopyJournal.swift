@@ -64,7 +64,7 @@ struct CopyJournal: Sendable {
             throw Failure(
                 .resourceExhausted,
                 "its disk has room for \(room >> 20) MiB, and the latest changes may need \(bytes >> 20) MiB: free some "
-                    + "space there (`swarmctl system df`)")
+                    + "space there (\(Remedy.showDiskUsage))")
         }
         try File.synchronizeFolder(of: folder)
         try VolumeMarker.write(Commit(volumes: names, copy: copy, bases: bases), to: commitFile)

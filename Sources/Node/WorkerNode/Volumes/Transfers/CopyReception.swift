@@ -61,7 +61,7 @@ struct CopyReception {
             throw Failure(
                 .resourceExhausted,
                 "its disk has room for \(room >> 20) MiB, and the copy needs \((bytes - present) >> 20) MiB more: "
-                    + "free some space there (`swarmctl system df`), or choose another node")
+                    + "free some space there (\(Remedy.showDiskUsage)), or choose another node")
         }
     }
 

@@ -27,7 +27,7 @@ extension NodeVolumes {
             throw Failure(
                 .conflict,
                 "the volume \(name) on this node is a copy of another node's, for a move or as a standby: "
-                    + "`swarmctl volume ls --cluster` on a manager shows where it belongs")
+                    + "\(Remedy.listClusterVolumes) on a manager shows where it belongs")
         }
         if catalog.isLocked(name) {
             throw Failure(.conflict, "the volume \(name) is moving to another node, or has moved there")
