@@ -44,6 +44,7 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
 
     case addUser = "user add <name>"
     case inviteUser = "user invite <name>"
+    case resetLogin = "user invite <name> --browser"
     case issueTicket = "user ticket <name>"
     case listUsers = "user ls"
     case inspectUser = "user inspect <name>"
