@@ -34,7 +34,7 @@ done
 
 # Debian's packages of the linked libraries. container-init contains glibc.
 for name in libarchive-dev libbz2-dev libc6-dev libisal2 liblzma-dev libseccomp-dev libsodium-dev libzstd-dev zlib1g-dev \
-    libstdc++6 libyaml-dev node-xterm "${@:2}"; do
+    libstdc++6 libyaml-dev libtomlplusplus-dev node-xterm libjs-codemirror "${@:2}"; do
     section "$name" "/usr/share/doc/$name/copyright"
 done
 # Debian's notices refer to these files, which other systems lack.

@@ -17,6 +17,8 @@ from urllib.parse import quote
 
 Component = dict[str, Any]
 ROOT = Path(__file__).resolve().parents[1]
+# Our modules that contain the scripts or headers of Debian's packages.
+EMBEDDED = {"DashboardPage": ["node-xterm", "libjs-codemirror"], "CToml": ["libtomlplusplus-dev"]}
 # Modules of Swift packages that are copies of other projects: the project, and a file and pattern for its version.
 COPIES = {
     "CCryptoBoringSSL": ("boringssl", "../../Package.swift", r"BoringSSL Commit: (\w+)"),
@@ -73,7 +75,7 @@ def system_libraries(program: Path, sysroot: str) -> list[Component]:
 def swift_packages(program: str, build: Path) -> list[Component]:
     objects = (build / f".build/release/{program}.product/Objects.LinkFileList").read_text()
     modules = set(re.findall(r"([^/]+)\.build/", objects))
-    found = [debian("node-xterm")] if "DashboardPage" in modules else []
+    found = [debian(package) for module in modules & EMBEDDED.keys() for package in EMBEDDED[module]]
     for pin in json.loads((build / "Package.resolved").read_text())["pins"]:
         place = pin["location"].removeprefix("https://").removesuffix(".git")
         for folder in (build / ".build/checkouts" / Path(place).name / "Sources").iterdir():

@@ -9,7 +9,7 @@ need() { # need DESCRIPTION COMMAND...
 
 for tool in git pkg-config python3 cc; do need "the command $tool" command -v $tool; done
 if command -v pkg-config >/dev/null; then
-    for name in libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib yaml-0.1; do
+    for name in libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib yaml-0.1 tomlplusplus; do
         need "the development files of $name" pkg-config --exists $name
     done
 fi
@@ -24,6 +24,8 @@ if [ ! -f $xterm/lib/public/Terminal.js ]; then
     need "xterm.js 3.8 or 5 in $xterm, such as npm's xterm@5.3.0" test -f $xterm/lib/xterm.js
     need "for xterm.js 5, its add-on in $xterm-addon-canvas, such as npm's xterm-addon-canvas@0.5.0" test -d $xterm-addon-canvas/lib
 fi
+codemirror=/usr/share/javascript/codemirror
+need "CodeMirror 5 in $codemirror, such as npm's codemirror@5" test -f $codemirror/lib/codemirror.js
 [ ${#missing[@]} != 0 ] || exit 0
 
 {

@@ -26,6 +26,7 @@ find "$cache/arm64/Sources" -name '*.swift' -exec sed -Ei 's/^(package|internal)
 copy Package.swift "$cache/arm64/Sources" deploy/cross "$mirror/"
 # Only version 5 of xterm.js has the add-on.
 copy --ignore-missing-args /usr/share/nodejs/xterm{,-addon-canvas} "$root/usr/share/nodejs/"
+copy /usr/share/javascript/codemirror "$root/usr/share/javascript/"
 # Fetch outside of the chroot, where git has this machine's settings and certificates.
 PROGRAMS_ONLY=1 swift package --package-path "$mirror" resolve
 

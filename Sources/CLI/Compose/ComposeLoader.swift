@@ -195,6 +195,7 @@ public struct ComposeLoader: Sendable {
         let disabled = try Profiles.apply(active, to: &root, asked: profiles, &diagnostics)
         try ServiceKeys.adapt(in: &root, &diagnostics)
         try PayloadFolders.bind(in: &root, self, &diagnostics)
+        if let kept, kept.notes.isFromBrowser { try WrittenBinds.mount(in: &root, from: kept, &diagnostics) }
         if let hint = try Edition.apply(to: &root, files: search) {
             diagnostics.warn(hint, at: Place(file: first.name), cause: .hint)
         }

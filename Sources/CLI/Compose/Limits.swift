@@ -10,6 +10,10 @@ enum ComposeLimits {
     static let fileBytes = 4 << 20
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
     static let files = 64
+    /// Variables for which an editor offers a field.
+    static let outlinedVariables = 1_000
+    /// Length of a file's name in the name of its config.
+    static let fileKeyCharacters = 24
     /// Length of an `extends` chain.
     static let extendedLevels = 32
     /// The limits of DNS for a name and for each of its labels (RFC 1035 section 2.3.4).

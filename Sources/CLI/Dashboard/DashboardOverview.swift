@@ -76,6 +76,7 @@ struct DashboardOverview: Codable, Hashable {
             ImageText.withoutDigest($0.TaskTemplate?.ContainerSpec?.Image ?? "")
         }
         row["Pace"] = service.paceOfUpdates
+        if service.isStopped { row["Stopped"] = "yes" }
         if service.isTestingCanary { row["Canary"] = "yes" }
         if ended > 0, row["Replicas"]?.contains("completed") != true {
             row["Replicas", default: ""] += " (\(ended) completed)"

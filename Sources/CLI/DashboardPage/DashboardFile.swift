@@ -1,6 +1,6 @@
 import FoundationEssentials
 
-/// A file of the dashboard's page: one in the folder `Page`, or of xterm.js. The plugin `EmbedPage` embeds them.
+/// A file of the dashboard's page: one in the folder `Page`, or of a library. The plugin `EmbedPage` embeds them.
 public struct DashboardFile: Hashable, Sendable {
     public let name: String
 

@@ -13,33 +13,77 @@ package struct StackDraft: Codable, Hashable {
     /// Whether the stack's services and objects that the text lacks are removed, as with `--prune`.
     var prune: Bool?
 
-    /// The texts of the other kept files, by name. Without it, ``compose`` is the only compose file.
+    /// The texts of the other files that have changed, by name. A stack from the browser also takes new ones.
     var files: [String: String]?
-    /// The ``StackText/version`` that the edit began with, and those that it has deployed.
+    /// The names of the files that a stack from the browser loses.
+    var removed: [String]?
+    /// The values that the deployment stores as the stack's variables.
+    var variables: [String: String]?
+    /// Whether the texts come from a catalogue of applications.
+    var isTemplate: Bool?
+    /// The ``StackText/version`` that the edit began with, and those that it has deployed. Without any, ``compose`` is
+    /// the only compose file.
     var versions: [String]?
     /// The ``StackDraftPreview/questions`` to which the user has agreed.
     var accepted: [String]?
 
     fileprivate func deployment(_ engine: EngineClient, output: CommandOutput) async throws -> KeptDeployment {
-        var stack = try await KeptStack(name, takesLastFiles: files != nil, engine)
-        let first = stack.project.notes.composeFiles.first
-        if files == nil { stack.project.notes.composeFiles = Array(stack.project.notes.composeFiles.prefix(1)) }
-        var texts = files ?? [:]
-        for path in stack.project.editablePaths {
-            guard let text = path == first ? compose : texts.removeValue(forKey: stack.project.name(of: path)) else {
-                continue
-            }
-            // A browser's editor ends every line with \n.
-            let former = FileText.decoded(stack.project.files[path] ?? []) ?? ""
-            let own = former.contains("\r\n") ? text.replacing("\n", with: "\r\n") : text
-            if own != former { stack.project.files[path] = Array(own.utf8) }
+        var stack = try await KeptStack(name, takesLastFiles: versions != nil, engine)
+        if isTemplate == true, stack.hasServices, versions?.contains(stack.version) != true {
+            throw CommandFailure("stack \(name) exists already: choose another name")
         }
-        if let name = texts.keys.min() {
-            throw CommandFailure("\(name) is no longer one of the stack's files: begin another edit")
+        try apply(to: &stack.project)
+        let values = variables ?? [:]
+        if !values.isEmpty { output.line("Variables to store: \(values.keys.sorted().joined(separator: ", "))") }
+        for key in values.keys.sorted() where (stack.stored.values[key] ?? values[key]) != values[key] {
+            output.warning("this replaces the stored value of \(key)")
         }
+        for (key, value) in values { (stack.stored.values[key], stack.project.values[key]) = (value, nil) }
+        stack.stored.untrusted.removeAll { values[$0] != nil }
         var engine = engine
         engine.output = output
-        return try await KeptDeployment(stack, prunes: prune == true, engine)
+        let kept = try await KeptDeployment(stack, prunes: prune == true, engine)
+        // Nothing else has the files that were written in a browser.
+        let plan = kept.deployment.plan
+        if plan.kept?.notes.isFromBrowser == true, stack.project.files.count > 1, try plan.writtenFiles() == nil {
+            throw Self.excess
+        }
+        return kept
+    }
+
+    private static var excess: CommandFailure {
+        CommandFailure(
+            "a stack keeps at most \(CommandLimits.draftFiles) files with \(DeploymentLimits.keptFileBytes) bytes in "
+                + "all: deploy it from git or from a folder")
+    }
+
+    private func apply(to project: inout KeptProject) throws {
+        if versions == nil { project.notes.composeFiles = Array(project.notes.composeFiles.prefix(1)) }
+        let (first, editable) = (project.notes.composeFiles.first ?? "", project.editablePaths)
+        var texts = [first: compose]
+        for (name, text) in (files ?? [:]).sorted(by: { $0.key < $1.key }) {
+            let path = project.path(of: name)
+            guard project.notes.isFromBrowser || editable.contains(path) else {
+                throw CommandFailure(
+                    "\(name) is not one of the files of stack \(self.name), which was deployed from a folder: add it "
+                        + "there, or begin another edit")
+            }
+            guard path != project.folder, path != "/", texts.updateValue(text, forKey: path) == nil else {
+                throw CommandFailure("\"\(name)\" cannot be a file's name: choose another")
+            }
+        }
+        for path in (removed ?? []).map(project.path) where project.notes.isFromBrowser { project.files[path] = nil }
+        for (path, text) in texts {
+            // A browser's editor ends every line with \n.
+            let former = project.files[path].flatMap { FileText.decoded($0) }
+            let own = former?.contains("\r\n") == true ? text.replacing("\n", with: "\r\n") : text
+            if own != former { project.files[path] = Array(own.utf8) }
+        }
+        guard project.notes.isFromBrowser else { return }
+        guard project.files.count <= CommandLimits.draftFiles else { throw Self.excess }
+        if let path = texts.keys.sorted().first(where: { path in project.paths(at: path).contains { $0 != path } }) {
+            throw CommandFailure("\(project.name(of: path)) is both a file and a folder: remove one of them")
+        }
     }
 }
 
@@ -52,6 +96,10 @@ package struct StackText: Codable, Hashable {
     var name: String?
     var files: [String: String]?
     var version: String?
+    /// Whether files may be added and removed.
+    var takesFiles: Bool?
+    /// The names of the variables whose values are kept with the files.
+    var keptValues: [String]?
 
     fileprivate init(_ stack: KeptStack) {
         let project = stack.project
@@ -60,6 +108,7 @@ package struct StackText: Codable, Hashable {
         }
         (name, compose) = texts.first ?? ("", "")
         (notes, version) = (stack.exportNotes ?? [], stack.version)
+        (takesFiles, keptValues) = (project.notes.isFromBrowser, project.values.keys.sorted())
         files = Dictionary(texts.dropFirst()) { first, _ in first }
     }
 
@@ -145,33 +194,47 @@ extension EngineClient {
         let text = Mutex("")
         let output = CommandOutput { piece in text.withLock { $0 += piece } }
         let kept = try await draft.deployment(self, output: output)
-        let review = try await kept.review(known: draft.versions)
-        if draft.versions?.contains(kept.stack.version) == false { kept.stack.textDifference.forEach(output.line) }
+        let known = draft.isTemplate == true ? nil : draft.versions
+        let review = try await kept.review(known: known, isTemplate: draft.isTemplate == true)
+        if known?.contains(kept.stack.version) == false { kept.stack.textDifference.forEach(output.line) }
         review.lines.forEach(output.line)
         let command =
-            draft.files == nil || kept.stack.exportNotes != nil
+            draft.versions == nil || kept.stack.exportNotes != nil
             ? "deploy -c compose.yml --resolve-image changed" : "edit"
+        let pairs = (draft.variables ?? [:]).keys.sorted().map { "\($0)=VALUE" }.joined(separator: " ")
+        let storing = pairs.isEmpty ? "" : "swarmctl stack env set \(draft.name) \(pairs) && "
         return StackDraftPreview(
             text: text.withLock { $0 }, isSame: !review.preview.hasChanges, seen: kept.fingerprint,
-            command: "swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
+            command: "\(storing)swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
             questions: review.questions, version: kept.stack.project.version)
     }
 
+    /// Stores the draft's variables.
+    ///
     /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview, and the user has
     ///   agreed to its questions.
     package func confirmedDeployment(of draft: StackDraft, output: CommandOutput) async throws -> KeptDeployment {
         guard let seen = draft.seen else { throw CommandFailure("nothing was deployed: preview the changes first") }
         let kept = try await draft.deployment(self, output: output)
         guard seen == kept.fingerprint else { throw KeptDeployment.outdatedPreview(of: draft.name) }
-        guard kept.stack.project.isUntrusted || draft.versions?.contains(kept.stack.version) == false else {
-            return kept
+        let isForeign = kept.stack.project.isUntrusted || draft.isTemplate == true
+        if isForeign || draft.versions?.contains(kept.stack.version) == false {
+            let again = try await preview(draft)
+            guard again.seen == seen else { throw KeptDeployment.outdatedPreview(of: draft.name) }
+            if let open = again.questions.first(where: { draft.accepted?.contains($0) != true }) {
+                throw CommandFailure("nothing was deployed, because you have not agreed to this: \(open)")
+            }
         }
-        let again = try await preview(draft)
-        guard again.seen == seen else { throw KeptDeployment.outdatedPreview(of: draft.name) }
-        if let open = again.questions.first(where: { draft.accepted?.contains($0) != true }) {
-            throw CommandFailure("nothing was deployed, because you have not agreed to this: \(open)")
+        guard let values = draft.variables, !values.isEmpty else { return kept }
+        _ = try await storeVariables(ofStack: draft.name, setting: values)
+        // That has changed the stack, so it is read again.
+        var rest = draft
+        rest.variables = nil
+        let next = try await rest.deployment(self, output: output)
+        guard next.stack.version == kept.stack.version, next.stack.stored.values == kept.stack.stored.values else {
+            throw KeptDeployment.outdatedPreview(of: draft.name)
         }
-        return kept
+        return next
     }
 
     package func stackObjects() async throws -> StackObjects {

@@ -4,6 +4,8 @@ package enum CommandLimits {
     /// encrypted. Shorter ones occur by chance.
     package static let hiddenValueBytes = 6
     package static let encryptedWordBytes = 4
+    /// Files of a stack that was written in a browser.
+    package static let draftFiles = 200
     /// The size of all files that a stack ships, and the timeout for sending one file or folder.
     package static let shippedBytes = 256 << 20
     package static let shippingSeconds: Int64 = 600

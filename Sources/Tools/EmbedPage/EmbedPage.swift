@@ -1,7 +1,7 @@
 import Foundation
 import PackagePlugin
 
-/// Compiles the dashboard's files and xterm.js into the program, with `embed.py`. SwiftPM's own `embedInCode` takes
+/// Compiles the dashboard's files, xterm.js and CodeMirror into the program, with `embed.py`. SwiftPM's own `embedInCode` takes
 /// only files of the package, and writes array literals, which compile slowly.
 @main struct EmbedPage: BuildToolPlugin {
     /// The folder of Debian's `node-xterm`.
@@ -14,12 +14,13 @@ import PackagePlugin
             .sorted().map { page.appending(path: $0) }
         // Both versions have this file, and each update of the package replaces it.
         let xtermScript = URL(filePath: xterm + "/lib/xterm.js")
+        let codeMirror = URL(filePath: "/usr/share/javascript/codemirror/lib/codemirror.js")
         let output = context.pluginWorkDirectoryURL.appending(path: "EmbeddedFiles.swift")
         return [
             .buildCommand(
                 displayName: "Embedding the dashboard's page", executable: URL(filePath: "/usr/bin/env"),
                 arguments: ["python3", script.path, output.path, xterm] + files.map(\.path),
-                inputFiles: [script, xtermScript] + files, outputFiles: [output])
+                inputFiles: [script, xtermScript, codeMirror] + files, outputFiles: [output])
         ]
     }
 }

@@ -1,4 +1,4 @@
-"""embed.py OUTPUT XTERM FILE...: writes a Swift file with the contents of the files, of xterm.js and of xterm.css.
+"""embed.py OUTPUT XTERM FILE...: writes a Swift file with the contents of the files, of xterm.js and of CodeMirror.
 XTERM is the folder of the package node-xterm. Debian 12's has version 3.8 as CommonJS modules, which a browser cannot
 load. Debian 13's has version 5 as one script, and the canvas add-on in the folder XTERM-addon-canvas."""
 import base64
@@ -7,6 +7,8 @@ import re
 import sys
 
 MAIN = "public/Terminal"
+CODEMIRROR = "/usr/share/javascript/codemirror"
+CODEMIRROR_MODES = ("yaml", "properties")
 LOADER = """
 function require(name) {
   if (!loaded[name]) modules[name](loaded[name] = {}, require);
@@ -57,9 +59,18 @@ def xterm_files(folder: str) -> dict[str, str]:
     return {"xterm.js": style.split("*/")[0] + "*/\n" + script, "xterm.css": style}
 
 
+def codemirror_files() -> dict[str, str]:
+    """The contents of codemirror.js, with its modes, and of codemirror.css."""
+    scripts = [f"{CODEMIRROR}/lib/codemirror.js", *(f"{CODEMIRROR}/mode/{mode}/{mode}.js" for mode in CODEMIRROR_MODES)]
+    if not all(map(os.path.exists, scripts)):
+        sys.exit("error: the dashboard needs CodeMirror 5: install the package libjs-codemirror, or unpack npm's "
+                 f"codemirror@5 in {CODEMIRROR}")
+    return {"codemirror.js": "\n".join(map(read, scripts)), "codemirror.css": read(f"{CODEMIRROR}/lib/codemirror.css")}
+
+
 def main():
     output, xterm, *paths = sys.argv[1:]
-    files = {os.path.basename(path): read(path) for path in paths} | xterm_files(xterm)
+    files = {os.path.basename(path): read(path) for path in paths} | xterm_files(xterm) | codemirror_files()
     with open(output, "w") as file:
         file.write("/// Each file's content in Base64, by its name.\nlet embeddedFiles: [String: String] = [\n")
         for name, text in files.items():

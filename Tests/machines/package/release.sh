@@ -30,6 +30,8 @@ print(*(name for name in sys.argv[2:] if any(f"/{name}@" in part for part in par
 }
 names=(swift swift-nio boringssl libarchive xz-utils node-xterm glibc)
 same "the SBOM has what swarmd contains" "swift swift-nio boringssl libarchive xz-utils" "$(contained swarmd "${names[@]}")"
+parts=(node-xterm codemirror-js tomlplusplus)
+same "the libraries that are compiled into swarmctl" "${parts[*]}" "$(contained swarmctl "${parts[@]}")"
 same "and what container-init contains" "swift glibc" "$(contained container-init "${names[@]}")"
 
 # Downloads the package from a copy of the repository, after CHANGE has run in that copy.

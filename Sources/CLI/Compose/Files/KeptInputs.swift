@@ -57,6 +57,11 @@ extension KeptProject {
         }
         decrypted = inputs.decrypted
         keepValues(root, inputs, loader)
+        if let written = loader.kept, notes.isFromBrowser {
+            // Its files give all other values again.
+            (files, notes.folders, notes.included) = (written.files, [], [:])
+            values = values.filter { written.values[$0.key] != nil }
+        }
         let held = withheldNames
         for (setting, object) in root.payloads {
             let plans = setting.hasPrefix("secrets") ? reader.secrets : reader.configs

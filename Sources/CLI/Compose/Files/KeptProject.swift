@@ -6,7 +6,8 @@ public struct KeptProject: Hashable, Sendable {
     public struct Notes: Codable, Hashable, Sendable {
         /// Absolute paths, in the order of merging.
         public var composeFiles: [String] = []
-        /// Whether the stack began in a browser. It has no folder then, and treats relative paths as a commit does.
+        /// Whether the stack began in a browser. All its files are kept then, and other relative paths are treated as a
+        /// commit's are.
         public var isFromBrowser = false
         /// The paths of the env files that were decrypted.
         public var encryptedFiles: [String] = []
@@ -68,7 +69,19 @@ public struct KeptProject: Hashable, Sendable {
     public static func placeholder(for name: String) -> String { withheld + name + withheld }
 
     /// A path for users: from the folder, if it is below it.
-    public func name(of path: String) -> String { ProjectFolder(path: folder, file: "").shown(path) }
+    public func name(of path: String) -> String {
+        let shown = ProjectFolder(path: folder, file: "").shown(path)
+        return notes.isFromBrowser && shown.hasPrefix("/") ? ".." + shown : shown
+    }
+
+    /// The path of the file that a user names.
+    public func path(of name: String) -> String { ProjectFolder.absolute(name, in: folder) }
+
+    /// The paths of the file at a path, or of those in the folder there.
+    public func paths(at path: String) -> [String] {
+        let names = path.pathNames
+        return files.keys.filter { !notes.composeFiles.contains($0) && $0.pathNames.starts(with: names) }.sorted()
+    }
 
     public var composeFiles: [ComposeFile] {
         notes.composeFiles.map { ComposeFile(name: name(of: $0), bytes: files[$0] ?? []) }
@@ -94,21 +107,22 @@ public struct KeptProject: Hashable, Sendable {
         var loader = ComposeLoader(stack: stack, environment: given, folder: folder) { path in
             if let bytes = files[path] { return bytes }
             if notes.folders.contains(path) { throw UnreadableFile.isFolder }
+            if notes.isFromBrowser {
+                throw paths(at: path).contains { $0.pathNames != path.pathNames } ? UnreadableFile.isFolder : .isMissing
+            }
             throw UnreadableFile.other("it is not among the stack's kept files")
         }
         (loader.kept, loader.keptPaths, loader.profiles) = (self, notes.composeFiles, notes.profiles)
         (loader.edition, loader.shipsFiles) = (notes.edition.flatMap { Edition(rawValue: $0) }, notes.shipsFiles)
-        (loader.namingFolder, loader.checkout) = (notes.namingFolder, notes.isFromBrowser ? folder : nil)
+        // A browser's text may come from a subfolder of a repository, and no path of it leads to a machine.
+        (loader.namingFolder, loader.checkout) = (notes.namingFolder, notes.isFromBrowser ? "/" : nil)
         prepare(&loader)
         loader.clearText.note(values: decrypted.values.flatMap(\.values).filter { !$0.contains(Self.withheld) })
         let texts = composeFiles
         do throws(ComposeError) {
             try loader.addEnvironment(stored: stored, for: texts)
-            if notes.readsDotEnv { try loader.addEnvironment(beside: texts.first?.name ?? "") }
+            if notes.readsDotEnv || notes.isFromBrowser { try loader.addEnvironment(beside: texts.first?.name ?? "") }
             try loader.addEnvironment(dotEnv: [Self.file(of: own.filter { given[$0.key] == nil })])
-            if notes.isFromBrowser, let text = texts.first {
-                try loader.check(standalone: text, stored: stored, hasVolumesForFolders: true)
-            }
             return (try loader.load(texts), loader.clearText)
         } catch { throw loader.clearText.masked(error) }
     }
@@ -157,7 +171,7 @@ extension KeptProject {
         for (setting, object) in project.root.payloads {
             let origin = InputDefinition(
                 of: object, project.environments[object.place.file] ?? loader.environment, held: held)
-            guard origin.lacksInput else { continue }
+            guard origin.lacksInput, !notes.isFromBrowser || object["file"] == nil else { continue }
             guard let known = notes.origins[setting], known.digest ?? origin.digest == origin.digest else {
                 let (input, remedy) =
                     origin.heldNames.isEmpty

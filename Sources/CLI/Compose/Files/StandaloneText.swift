@@ -6,31 +6,25 @@ extension ComposeLoader {
         let loader = ComposeLoader(stack: stack, environment: [:], folder: "/") { _ in
             throw UnreadableFile.other("this text cannot use files")
         }
-        try loader.check(standalone: file, stored: StoredVariables(), hasVolumesForFolders: false)
-        return try loader.load([file])
-    }
-
-    func check(standalone file: ComposeFile, stored: StoredVariables, hasVolumesForFolders: Bool) throws(ComposeError) {
-        let known = environment.merging(["COMPOSE_PROJECT_NAME": stack ?? ""]) { $1 }
-        var reader = YAMLReader(file: file.name, variables: known)
+        var reader = YAMLReader(file: file.name, variables: ["COMPOSE_PROJECT_NAME": stack])
         reader.budget.startClock()
-        let root = Field(root: try reader.read(file.bytes))
-        try StandaloneText.check(root, stored: Set(stored.values.keys), takesFolders: hasVolumesForFolders)
+        try StandaloneText.check(Field(root: try reader.read(file.bytes)))
+        return try loader.load([file])
     }
 }
 
 /// Finds the settings that depend on the machine that reads the text. The loader would resolve some of them against a
 /// wrong folder, or omit them. Values of a wrong type are left to the loader.
 private enum StandaloneText {
-    static func check(_ root: Field, stored: Set<String>, takesFolders: Bool) throws(ComposeError) {
+    static func check(_ root: Field) throws(ComposeError) {
         try checkVariables(root)
         try refuse(root.written("include"), "copy the included services into this text")
         for service in Field.children(of: root["services"]) {
-            try check(service: service, stored: stored)
+            try check(service: service)
             for mount in Field.children(of: service["volumes"]) {
                 let source = mount["type"]?.element.text == "bind" ? mount["source"] : nil
                 let first = (source ?? mount).element.text?.first
-                if first == "~" || !takesFolders && (source != nil || first == ".") {
+                if first == "~" || first == "." || source != nil {
                     try checkAbsolute(source ?? mount)
                 }
             }
@@ -39,8 +33,8 @@ private enum StandaloneText {
             for object in Field.children(of: root[section]) {
                 let advice = "create the \(section.dropLast()) first and write external: true, or write content:"
                 try refuse(object.written("file"), advice)
-                if let field = object.written("environment"), !stored.contains(field.element.text ?? "") {
-                    throw field.error("needs a variable that the stack does not store: store it, \(advice)")
+                if let field = object.written("environment") {
+                    throw field.error("needs a variable: \(advice)")
                 }
             }
         }
@@ -50,7 +44,7 @@ private enum StandaloneText {
         }
     }
 
-    private static func check(service: Field, stored: Set<String>) throws(ComposeError) {
+    private static func check(service: Field) throws(ComposeError) {
         try refuse(service.written("env_file"), "write the variables under environment")
         try refuse(service.written("label_file"), "write the labels under labels")
         try refuse(service["extends"]?.written("file"), "copy the extended service into this text")
@@ -63,9 +57,8 @@ private enum StandaloneText {
         }
         let hooks = ["pre_start", "post_start", "pre_stop"].flatMap { Field.children(of: service[$0]) }
         for hook in hooks + [service["x-pre-deploy"]].compactMap({ $0 }) {
-            for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil && !stored.contains(pair.key)
-            {
-                throw pair.field.error("takes its value from a variable that is not stored: store or write the value")
+            for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil {
+                throw pair.field.error("takes its value from a variable: write the value")
             }
         }
     }
@@ -73,8 +66,7 @@ private enum StandaloneText {
     private static func checkVariables(_ field: Field) throws(ComposeError) {
         if case .scalar(let scalar) = field.element.content, let name = scalar.unset.first {
             throw ComposeError(
-                "\(field.path) uses the variable \(name), which the stack does not store: store it, write the value, "
-                    + "or write $$ for a dollar sign", at: field.place)
+                "\(field.path) uses the variable \(name): write the value, or $$ for a dollar sign", at: field.place)
         }
         for child in Field.children(of: field) { try checkVariables(child) }
     }

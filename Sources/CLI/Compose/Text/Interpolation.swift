@@ -5,11 +5,14 @@ struct Interpolation {
     let variables: [String: String]
     /// The total size of the values that one text may take from variables.
     var limitBytes = ComposeLimits.expandedBytes
+    /// Whether to list the missing variables: a required one is then only unset, and ``Outcome/defaulted`` is filled.
+    var isSurvey = false
 
     struct Outcome: Hashable {
         var text = ""
         /// Variables without a value and without a default, in order.
         var unset: [String] = []
+        var defaulted: [ComposeOutline.Variable] = []
     }
 
     /// An invalid expression or a missing required variable.
@@ -107,10 +110,12 @@ struct Interpolation {
         /// Each unset variable without braces, with the text before it.
         private var parts: [(text: String, variable: String)] = []
         private var unset: [(name: String, hasBraces: Bool)] = []
+        private var defaulted: [ComposeOutline.Variable] = []
 
         mutating func add(_ outcome: Outcome) {
             text += outcome.text
             unset += outcome.unset.map { ($0, true) }
+            defaulted += outcome.defaulted
         }
 
         mutating func addUnset(_ name: String) {
@@ -127,6 +132,7 @@ struct Interpolation {
             }
             outcome.text += text
             outcome.unset += unset.filter { $0.hasBraces || !hasLooseDollar }.map(\.name)
+            outcome.defaulted += defaulted
             self = Word()
         }
     }
@@ -185,6 +191,11 @@ struct Interpolation {
         // The word is expanded only if it is used.
         let value = variables[name].flatMap { countsEmpty && $0.isEmpty ? nil : $0 }
         switch (sign, value) {
+        case ("?", nil) where isSurvey: return Outcome(unset: [name])
+        case (_, nil) where isSurvey:
+            var outcome = sign == "-" ? try expand(word, depth: depth + 1) : Outcome()
+            outcome.defaulted.append(ComposeOutline.Variable(name: name, fallback: outcome.text))
+            return outcome
         case ("-", nil), ("+", .some): return try expand(word, depth: depth + 1)
         case ("+", nil): return Outcome()
         case (_, let value?): return Outcome(text: try taken(value))

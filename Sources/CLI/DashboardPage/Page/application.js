@@ -1,17 +1,17 @@
 // The view of a stack, which has tabs, and its first tab.
 /* global historyTab, address, button, curves, dataTab, deploymentsTab, element, heading, link, logs, maintenance, mayDeploy,
    onlyIf, put, read, removeStack, repeat, section, serviceTable, siteLinks, sourcePart, stackAddress, storySeconds, troubles,
-   imagesTab, variablesTab */
-/* exported stackView */
+   act, command, imagesTab, variablesTab */
+/* exported addressList, stackView */
 "use strict";
 
 // The host names of the front door as links, and the published ports.
-function addressList(story, services) {
+function addressList(urls, services) {
   const ports = services.flatMap(row => (row.Ports ?? "").split(",").flatMap(port => {
     const [, number, protocol] = port.match(/^\s*(?:\*:)?(.+)->.*\/(\w+)/) ?? [];
     return number ? [`Port ${number}${protocol === "tcp" ? "" : `/${protocol}`} → ${row.Name}`] : [];
   }));
-  return [...siteLinks(story.addresses), ...ports].map(part => element("li", {}, part));
+  return [...siteLinks(urls), ...ports];
 }
 
 function overviewTab(stack, closed) {
@@ -23,7 +23,7 @@ function overviewTab(stack, closed) {
       list.show(services);
       trouble.show(troubles);
       if (!story) return;
-      const items = addressList(story, services);
+      const items = addressList(story.addresses, services).map(part => element("li", {}, part));
       if (sites.textContent !== items.map(item => item.textContent).join("")) sites.replaceChildren(...items);
       addresses.hidden = !items.length;
       source.show(story);
@@ -58,14 +58,28 @@ function tabList(name, tabs) {
   return list;
 }
 
+const stopStack = name => act({
+  title: `Stop stack ${name}`, verb: "Stop", path: address("editor/stop", {name}), isHarmful: true,
+  same: () => command("stack", "stop", name),
+  cost: () => "All its tasks stop, and its services and data stay. It stays stopped until you start or deploy it.",
+});
+
+const startStack = name => act({
+  title: `Start stack ${name}`, verb: "Start", path: address("editor/start", {name}), same: () => command("stack", "start", name),
+  cost: () => "Its tasks start again. Finished jobs and x-pre-deploy do not run again.",
+});
+
 function stackView(closed, name) {
   // All tabs share this. `story` is the server's answer about the stack's source and past, once it has arrived.
   const stack = {name, services: [], troubles: [], story: null, refresh};
   const tabs = stackTabs(name), list = tabList(name, tabs), panel = element("div", {id: "panel", role: "tabpanel", tabIndex: 0});
   const problem = element("p", {className: "bad"}), upkeep = maintenance(stack);
   const remove = button("Remove", () => removeStack(name, stack.services.length, stack.story?.source));
+  const isStopped = () => stack.services.some(row => row.Stopped);
+  const toggle = button("Stop", () => (isStopped() ? startStack : stopStack)(name));
+  const stopped = element("p", {className: "card banner", hidden: true}, "This stack is stopped.");
   const controls = onlyIf(mayDeploy(name), () =>
-    [upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
+    [toggle, upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
   let tab = null;
   async function refresh() {
     try { stack.story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
@@ -75,7 +89,7 @@ function stackView(closed, name) {
   }
   repeat(storySeconds, closed, refresh);
   return {
-    parts: [heading(name, ...controls), upkeep.banner, list, problem, panel],
+    parts: [heading(name, ...controls), stopped, upkeep.banner, list, problem, panel],
     // An unknown tab, or one that the user may not see, is the overview.
     turnTo(word) {
       const index = Math.max(0, tabs.findIndex(item => item.word === word)), end = new AbortController();
@@ -92,7 +106,9 @@ function stackView(closed, name) {
       stack.services = cluster.services.filter(row => row.Stack === name);
       const names = new Set(stack.services.map(row => row.Name));
       stack.troubles = cluster.troubles.filter(item => item.problem?.Stack === name || item.services.some(service => names.has(service)));
-      remove.hidden = !names.size;
+      remove.hidden = toggle.hidden = !names.size;
+      stopped.hidden = !isStopped();
+      put(toggle, isStopped() ? "Start" : "Stop");
       tab.show?.(stack);
     },
   };

@@ -1,5 +1,5 @@
 // The list of stacks, and a stack's source, deployments, previews, revisions and activity.
-/* global act, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
+/* global act, addressList, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
    isTroubled, mayDeploy, problemMood, put, read, repeat, rowButton, section, serviceMood, stackAddress, table */
 /* exported stacksView, sourcePart, deploymentsTab, historyTab, removeStack */
 "use strict";
@@ -33,23 +33,26 @@ function stacksView(closed) {
     stackColumn,
     {title: "Services", mood: row => `state ${problemMood("stack", row.Stack) ?? row.mood}`,
       text: row => count(row.services, "service") + (row.troubled ? `, ${row.troubled} in trouble` : "")
-        + (inMaintenance.includes(row.Stack) ? ", in maintenance" : "")},
+        + (inMaintenance.includes(row.Stack) ? ", in maintenance" : "") + (row.isStopped ? ", stopped" : "")},
+    {title: "Addresses", isLong: true, parts: row => breaking(row.addresses)},
     {title: "Source", isLong: true, text: row => row.Kind && sourceText(row)}, ...sourceColumns,
   ], "There are no stacks.", row => row.Stack);
-  let services = [], sources = [], inMaintenance = [];
+  let services = [], sources = [], inMaintenance = [], urls = {};
   function show() {
     const names = new Set([...services, ...sources].map(row => row.Stack).filter(Boolean));
     list.show([...names].sort().map(Stack => {
       const own = services.filter(row => row.Stack === Stack);
       const mood = inMaintenance.includes(Stack) || own.some(row => serviceMood(row) === "busy") ? "busy" : own.length ? "good" : "past";
-      return {...sources.find(row => row.Stack === Stack), Stack, mood, services: own.length, troubled: own.filter(isTroubled).length};
+      const isStopped = own.some(row => row.Stopped), addresses = addressList([...new Set(own.flatMap(row => urls[row.Name] ?? []))], own);
+      return {...sources.find(row => row.Stack === Stack), Stack, mood: isStopped ? "past" : mood, services: own.length,
+        troubled: own.filter(isTroubled).length, isStopped, addresses};
     }));
   }
-  repeat(storySeconds, closed, () => read("sources").then(found => {
-    sources = found;
+  repeat(storySeconds, closed, () => Promise.all([read("sources"), read("editor/addresses")]).then(found => {
+    [sources, urls] = found;
     put(problem, "");
     show();
-  }, error => put(problem, `Cannot list the stacks' sources: ${error.message}`)));
+  }, error => put(problem, `Cannot list the stacks' sources and addresses: ${error.message}`)));
   return {
     parts: [heading("Stacks", ...deployLink()), list, problem],
     show(cluster) {

@@ -1,6 +1,6 @@
 // The editor that deploys a stack after showing the difference.
 "use strict";
-const exampleStack = "services:\n  web:\n    image: nginx\n    x-http: shop.example.com\n    deploy:\n      replicas: 2";
+const outlineMilliseconds = 400;
 
 const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
 
@@ -29,25 +29,26 @@ function overwriting(source) {
 
 // `edited` is the name of an existing stack, if the editor begins with its text.
 function deployView(closed, edited = "") {
-  const name = element("input", {name: "stack", required: true, spellcheck: false, value: edited, readOnly: edited !== ""});
-  const compose = element("textarea", {name: "compose", required: true, spellcheck: false, wrap: "off", placeholder: exampleStack});
+  const offered = edited ? {} : takeOfferedDraft();
+  const name = element("input", {name: "stack", required: true, spellcheck: false, autocapitalize: "off",
+    value: edited || offered.name || "", readOnly: edited !== ""});
   const notes = element("p", {className: "busy cost"}), state = element("p", {className: "cost", role: "status"});
   const output = element("pre", {className: "output", tabIndex: 0, ariaLabel: "Difference and progress"}), line = commandLine();
   const overwritten = element("p", {className: "busy cost", role: "note"});
-  const prune = element("input", {name: "prune", type: "checkbox"});
+  const prune = element("input", {name: "prune", type: "checkbox"}), questions = box("questions");
   const preview = element("button", {}, "Show the difference"), start = button("Deploy", null, "primary");
   // Ends the wait for the deployment that is under way.
   let waiting = null;
   const stop = Object.assign(button("Stop waiting", () => waiting.abort()), {hidden: true});
-  // The editors of the stack's other kept files by name, and the versions of the files that the user has seen or deployed.
-  const others = new Map(), otherFiles = box("files"), title = element("span", {}, "Compose file"), questions = box("files");
-  let versions;
-  const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name),
-    element("label", {}, title, compose), otherFiles, box("controls", preview, start, stop,
-      element("label", {}, prune, "Remove what the file lacks"))), box("", overwritten, notes, state, output, questions, line));
-  const changed = () => [...others].filter(([, text]) => text.value !== text.defaultValue || text.dataset.isSent);
-  const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked, versions,
-    files: versions && Object.fromEntries(changed().map(([file, text]) => [file, text.value]))});
+  // The versions of the files that the user has seen or deployed, and the names of the values that are kept with them.
+  let versions, keptValues = [], outlineTimer;
+  const files = fileEditor(() => { offer(null); outlineSoon(); }), variables = variableFields(offered.variables);
+  const text = () => ({stack: name.value, ...files.main()}), domain = domainFields(text, files);
+  const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name), files),
+    box("", variables, domain, overwritten, notes,
+      box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, output, questions, line));
+  const typed = () => ({name: name.value, ...files.changes(), variables: variables.values(), prune: prune.checked, versions,
+    isTemplate: offered.isTemplate});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
   function offer(draft) {
@@ -58,6 +59,22 @@ function deployView(closed, edited = "") {
     seen = draft;
     update();
   }
+  // Asks for the text's services, variables and files. After a fault, those of the last sound text stay.
+  async function outline() {
+    clearTimeout(outlineTimer);
+    const asked = text(), isCurrent = () => JSON.stringify(asked) === JSON.stringify(text());
+    try {
+      const answer = await (await post("editor/outline", asked, closed)).json();
+      if (!isCurrent()) return;
+      variables.show(answer.outline.variables, [...answer.stored, ...keptValues]);
+      domain.show(answer.outline.services);
+      files.suggest(answer.outline.files);
+    } catch (error) { if (isCurrent()) files.mark(error.message); }
+  }
+  function outlineSoon() {
+    clearTimeout(outlineTimer);
+    outlineTimer = setTimeout(outline, outlineMilliseconds);
+  }
   const tell = (mood, ...parts) => { state.className = `cost ${mood}`; state.replaceChildren(...parts.map(legible)); };
   async function working(text, work) {
     if (preview.ariaBusy === "true") return;
@@ -66,13 +83,14 @@ function deployView(closed, edited = "") {
     output.replaceChildren();
     put(line, "");
     tell("", text);
-    await work().catch(error => tell("bad", error.message));
+    await work().catch(error => { tell("bad", error.message); files.mark(error.message)?.(); });
     preview.ariaBusy = "false";
   }
-  form.oninput = () => offer(null);
+  form.oninput = event => { offer(null); if (event.target === name) outlineSoon(); };
   form.onsubmit = event => {
     event.preventDefault();
     working("Comparing…", async () => {
+      await outline();
       const draft = typed(), answer = await (await post("stack/preview", draft)).json();
       output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));
       put(line, answer.command);
@@ -85,9 +103,10 @@ function deployView(closed, edited = "") {
   start.onclick = () => {
     const draft = seen;
     working("Deploying…", async () => {
-      // The files of a failed deployment may stay.
-      versions &&= [...versions, draft.version];
-      for (const [, text] of changed()) text.dataset.isSent = "true";
+      // The files and variables of a failed deployment may stay.
+      if (versions || offered.isTemplate) versions = [...versions ?? [], draft.version];
+      const settle = files.send();
+      variables.send();
       [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];
       const note = text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; };
       const stack = link(draft.name, stackAddress(draft.name));
@@ -97,28 +116,20 @@ function deployView(closed, edited = "") {
         if (!waiting.signal.aborted) throw error;
         return tell("", "The deployment goes on. Look at it, or deploy a corrected text: ", stack);
       } finally { [isDeploying, stop.hidden] = [false, true]; }
-      compose.defaultValue = draft.compose;
-      for (const [file, text] of Object.entries(draft.files ?? {})) others.get(file).defaultValue = text;
+      settle();
       tell("good", "Deployed: ", stack);
     });
   };
-  offer(null);
-  if (edited) working("Reading the stack…", async () => {
-    const [source, sources] = await Promise.all([read(address("stack", {name: edited}), changeSeconds), read("sources")]);
+  working(edited && "Reading the stack…", async () => {
+    const [source, sources] = await Promise.all([
+      edited ? read(address("stack", {name: edited}), changeSeconds) : {...offered, name: "compose.yml", takesFiles: true},
+      edited ? read("sources") : [], loadLibrary("codemirror", "editor")]);
     put(overwritten, overwriting(sources.find(row => row.Stack === edited)));
-    const shown = text => text.replace(/\r\n?/g, "\n");
-    compose.value = compose.defaultValue = shown(source.compose);
-    versions = [source.version];
-    for (const file of Object.keys(source.files).sort()) {
-      others.set(file, element("textarea", {ariaLabel: file, spellcheck: false, wrap: "off", defaultValue: shown(source.files[file])}));
-      otherFiles.append(element("details", {}, element("summary", {}, file), others.get(file)));
-      put(title, source.name);
-    }
-    put(notes, source.notes.join("\n"));
+    if (edited) [versions, keptValues] = [[source.version], source.keptValues];
+    files.open(source, Boolean(edited));
+    put(notes, (source.notes ?? []).join("\n"));
+    await outline();
     tell("");
   });
-  return {
-    parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form],
-    hasDraft: () => !isDeploying && [compose, ...others.values()].some(text => text.value !== text.defaultValue),
-  };
+  return {parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form], hasDraft: () => !isDeploying && files.isEdited()};
 }

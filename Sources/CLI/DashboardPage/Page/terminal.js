@@ -1,5 +1,5 @@
 // The terminal of a shell in a task: xterm.js, connected to a WebSocket.
-/* global CanvasAddon, Terminal */
+/* global CanvasAddon, Terminal, loadLibrary */
 "use strict";
 
 // The server accepts messages of up to 64 KiB.
@@ -7,21 +7,6 @@ const shellInputBytes = 16384, shellScrollbackLines = 5000;
 // Output is drawn in batches, so that a flood does not block the keyboard. A WebSocket cannot be paused, so the oldest
 // output beyond the backlog is skipped: it would scroll out of the history anyway.
 const shellBatchCharacters = 65536, shellBacklogCharacters = 2000000;
-let xtermLoading = null;
-
-function loadXterm() {
-  const load = (name, properties) => new Promise((resolve, reject) => {
-    const node = Object.assign(document.createElement(name), properties);
-    node.onload = resolve;
-    node.onerror = () => {
-      node.remove();
-      xtermLoading = null;
-      reject(new Error("The terminal cannot be loaded: the dashboard does not answer."));
-    };
-    document.head.append(node);
-  });
-  return xtermLoading ??= Promise.all([load("script", {src: "xterm.js"}), load("link", {rel: "stylesheet", href: "xterm.css"})]);
-}
 
 // The program embeds xterm.js 3.8 or 5, whichever the build machine has. These two functions hide the differences.
 // Both draw on a canvas, because the DOM renderer needs inline styles, which the Content-Security-Policy forbids.
@@ -93,7 +78,7 @@ function terminalWriter(terminal) {
 // Opens a shell of the task in `place`, which must be visible. `onEnd` is called once with the reason, unless `close`
 // comes first. The last screen stays until `close`. Throws if xterm.js cannot be loaded.
 async function openShell(place, taskID, onEnd) {
-  await loadXterm();
+  await loadLibrary("xterm", "terminal");
   const xterm = (window.CanvasAddon ? xterm5 : xterm3)({
     scrollback: shellScrollbackLines, fontSize: 14, fontFamily: "ui-monospace, Menlo, Consolas, monospace",
     theme: {background: "#14161a", foreground: "#e4e6ea", cursor: "#e4e6ea", blue: "#6ea8fe"},

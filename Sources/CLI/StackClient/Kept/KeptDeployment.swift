@@ -43,8 +43,10 @@ package struct KeptDeployment: Sendable {
 
     /// Prints the warnings.
     ///
-    /// - Parameter known: the versions of the files that the user has seen or deployed; nil if the edit replaces any.
-    package func review(known: [String]? = nil) async throws -> Review {
+    /// - Parameters:
+    ///   - known: the versions of the files that the user has seen or deployed; nil if the edit replaces any.
+    ///   - isTemplate: whether a stranger has written the files, so that they are checked like a deployer's.
+    package func review(known: [String]? = nil, isTemplate: Bool = false) async throws -> Review {
         engine.output.warn(of: deployment.plan.warnings)
         let dryRun = try await DryRun(deployment)
         let preview = try await dryRun.preview()
@@ -54,11 +56,12 @@ package struct KeptDeployment: Sendable {
             questions.append(
                 "Stack \(stack.name) has been deployed since this edit began\(author). This overwrites its text")
         }
-        if stack.project.isUntrusted, !dryRun.survey.isDeployer {
+        if stack.project.isUntrusted || isTemplate, !dryRun.survey.isDeployer {
             let survey = dryRun.survey
             let verdict = try await PolicyVerdict(on: survey.plan, removing: survey.removals, ofAnyUser: true, engine)
+            let origin = isTemplate ? "These files come from a template" : "A deployer has written these files"
             questions += (verdict?.findings ?? []).map {
-                "A deployer has written these files, and this needs your rights: \($0.Subject): \($0.Reason)"
+                "\(origin), and this needs your rights: \($0.Subject): \($0.Reason)"
             }
         }
         let caveats = dryRun.survey.caveats(of: preview, isExport: stack.exportNotes != nil)

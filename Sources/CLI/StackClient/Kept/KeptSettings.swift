@@ -112,9 +112,12 @@ extension StackPlan {
     /// Refuses a relative bind of kept files whose source would have to be read on this machine.
     func checkNothingToShip() throws {
         guard let bind = services.flatMap(\.relativeBinds).first(where: ships) else { return }
+        let remedy =
+            kept?.notes.isFromBrowser == true
+            ? "add the file in the dashboard's editor, or mount a volume"
+            : "write a config with content:, mount a volume, or deploy from the stack's folder"
         throw CommandFailure(
-            "\(bind.place): the stack does not keep \(bind.writtenPath), so it cannot be shipped: write a config with "
-                + "content:, mount a volume, or deploy from the stack's folder")
+            "\(bind.place): the stack does not keep \(bind.writtenPath), so it cannot be shipped: \(remedy)")
     }
 
     /// Lets a plan from kept files run the images that were built, and hide the settings that were hidden.

@@ -203,7 +203,65 @@ import Testing
             let file = text.replacing(":/data", with: ":/data:ro")
             #expect(await refusal { _ = try await previewed(file, client) }.contains("cannot be shipped"))
             let outside = file.replacing("./data", with: "../etc/passwd")
-            #expect(await refusal { _ = try await previewed(outside, client) }.contains("leads out"))
+            #expect(await refusal { _ = try await previewed(outside, client) }.contains("does not keep ../etc/passwd"))
+            for key in [
+                "env_file: /etc/passwd", "label_file: ../etc/passwd", "extends: {file: /etc/passwd, service: a}",
+            ] {
+                let reading = "services: {web: {image: 'web:1', \(key)}}"
+                #expect(await refusal { _ = try await previewed(reading, client) }.contains("no such file"), "\(key)")
+            }
+        }
+    }
+
+    @Test func `A draft's variables are stored by its deployment only, and its .env stays editable`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            func environment() async throws -> [String]? {
+                try await engine.cluster.tables().service(named: "app_web")?.spec.task.container.environment
+            }
+            let text = #"services: {web: {image: "web:1", environment: ["A=${A}", "PW=${PW:?}"]}}"#
+            var draft = StackDraft(name: "app", compose: text, files: [".env": "A=1\nPW=weak\n", "unused": "x"])
+            draft.variables = ["PW": "hunter2 $x"]
+            let preview = try await client.preview(draft)
+            #expect(!(preview.text + preview.command).contains("hunter"), "\(preview)")
+            #expect(try await client.variableList(ofStack: "app").Names == [])
+            draft.seen = preview.seen
+            var other = draft
+            other.variables = ["PW": "unseen"]
+            #expect(await refusal { _ = try await client.deploy(other) }.contains("changed since the preview"))
+            _ = try await lines(try await client.deploy(draft))
+            #expect(try await environment() == ["A=1", "PW=hunter2 $x"])
+
+            let source = try await client.stackSource("app")
+            #expect(source.files == draft.files && source.notes == [], "\(source)")
+            var edit = StackDraft(name: "app", compose: text, files: [".env": "A=2\n"], removed: ["unused"])
+            edit.versions = source.version.map { [$0] }
+            edit.seen = try await client.preview(edit).seen
+            _ = try await lines(try await client.deploy(edit))
+            #expect(try await environment() == ["A=2", "PW=hunter2 $x"])
+            #expect(try await client.stackSource("app").files == edit.files)
+            edit.variables = ["PW": "another"]
+            #expect(try await client.preview(edit).text.contains("replaces the stored value of PW"))
+        }
+    }
+
+    @Test func `A draft takes no file that would replace another`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let large = String(repeating: "x", count: DeploymentLimits.keptFileBytes)
+            let faults: [([String: String], String)] = [
+                (["./compose.yml": ""], "cannot be a file's name"), ([".": ""], "cannot be a file's name"),
+                (["a": "", "a/b": ""], "both a file and a folder"), (["a": large], "keeps at most"),
+            ]
+            for (files, fault) in faults {
+                let draft = StackDraft(name: "app", compose: Self.small, files: files)
+                #expect(await refusal { _ = try await client.preview(draft) }.contains(fault), "\(files.keys)")
+            }
+            #expect(try await ComposeFolder().stack("deploy", Self.small, "--detach", on: engine).status == 0)
+            var draft = StackDraft(name: "app", compose: Self.small, files: ["a": ""])
+            #expect(await refusal { _ = try await client.preview(draft) }.contains("deployed from a folder"))
+            draft.isTemplate = true
+            #expect(await refusal { _ = try await client.preview(draft) }.contains("exists already"))
         }
     }
 

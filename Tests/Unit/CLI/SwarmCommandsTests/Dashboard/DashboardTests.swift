@@ -178,7 +178,7 @@ import Testing
         #expect(head.hasPrefix("HTTP/1.1 403 Forbidden\r\n") && head.hasSuffix("\r\n\r\n"))
         #expect(head.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self';"))
         // Data from the cluster is never interpreted as markup.
-        for file in DashboardFile.all where !file.name.hasPrefix("xterm.") {
+        for file in DashboardFile.all where !["xterm.", "codemirror."].contains(where: file.name.hasPrefix) {
             let text = String(decoding: file.bytes, as: UTF8.self).replacing("http://www.w3.org/2000/svg", with: "")
             for word in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "://", "url("] {
                 #expect(!text.contains(word), "\(word) in \(file.name)")
@@ -188,7 +188,8 @@ import Testing
 
     @Test func `The program contains every file that the page loads`() throws {
         let named = DashboardFile.pageText.matches(of: /(?:src|href)="([a-z.]+)"/).map { String($0.1) }
-        #expect(Set(named + ["page.html", "xterm.js", "xterm.css"]) == Set(DashboardFile.all.map(\.name)))
+        let libraries = ["xterm.js", "xterm.css", "codemirror.js", "codemirror.css"]
+        #expect(Set(named + ["page.html"] + libraries) == Set(DashboardFile.all.map(\.name)))
         let xterm = String(decoding: try #require(DashboardFile("xterm.js")).bytes, as: UTF8.self)
         #expect(xterm.contains("@license MIT"))
         // Version 3.8 is bundled by embed.py; version 5 needs its canvas add-on.
