@@ -145,6 +145,7 @@ function variableFields(given = {}) {
   const fields = new Map(), needed = box("variables"), optional = box("variables"), title = element("summary");
   const folded = element("details", {}, title, optional);
   let listed = [];
+  const filled = () => listed.filter(({name, node}) => node.input.value || given[name] === "" && !node.isStored);
   function fieldOf(name) {
     // A compose file's folder is `.` here.
     const input = plainInput({ariaLabel: name, value: Object.hasOwn(given, name) ? given[name] : name === "PWD" ? "." : ""});
@@ -159,7 +160,9 @@ function variableFields(given = {}) {
     element("p", {className: "faint"}, "The deployment stores these values, and they are not shown again."));
   return Object.assign(part, {
     show(variables, stored) {
-      const rows = variables.map(({name, fallback}) => {
+      // A template's env files may use variables too.
+      const others = Object.keys(given).filter(name => !variables.some(known => known.name === name)).map(name => ({name}));
+      const rows = [...variables, ...others].map(({name, fallback}) => {
         const node = fields.get(name) ?? fields.set(name, fieldOf(name)).get(name), isStored = stored.includes(name) && !node.isSent;
         // A value that was meant for a new stack must not replace the password of the stack that is now named.
         if (isStored && !node.isStored) node.input.value = "";
@@ -175,9 +178,9 @@ function variableFields(given = {}) {
       [listed, part.hidden, folded.hidden] = [rows, !rows.length, !optional.children.length];
     },
     // A field cannot hold the line breaks of a template's value.
-    values: () => Object.fromEntries(listed.filter(({node}) => node.input.value).map(({name, node: {input}}) =>
+    values: () => Object.fromEntries(filled().map(({name, node: {input}}) =>
       [name, Object.hasOwn(given, name) && input.value === given[name].replace(/[\r\n]/g, "") ? given[name] : input.value])),
-    send() { for (const {node} of listed) node.isSent ||= Boolean(node.input.value); },
+    send() { for (const {node} of filled()) node.isSent = true; },
   });
 }
 
