@@ -1,6 +1,7 @@
 """Runs commands, and waits for conditions."""
 
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Callable
@@ -48,6 +49,12 @@ def past_moment() -> str:
     return moment.isoformat()
 
 
+def last_crashes() -> str:
+    """The kernel's lines about the last crashes, which have the faulting thread and its instruction."""
+    lines = subprocess.run(["dmesg"], capture_output=True, text=True, errors="replace", check=False).stdout.splitlines()
+    return "\n".join([line for line in lines if "segfault" in line or "traps:" in line or "Code:" in line][-4:])
+
+
 def run(
     *command: object,
     must_succeed: bool = True,
@@ -76,6 +83,8 @@ def run(
     except subprocess.TimeoutExpired as error:
         output = (error.stdout or b"")[-400:] + (error.stderr or b"")[-400:]
         raise Fault(f"`{words}` has not ended after {seconds} s: {output!r}") from None
+    if result.returncode == -signal.SIGSEGV and Path(program).name == "swarmctl":
+        raise Fault(f"`{words}` has crashed: {result.stdout[-600:]}{last_crashes()}")
     if must_succeed and result.returncode != 0:
         raise Fault(f"`{words}` exits with {result.returncode}: {result.stdout[-600:]}{(result.stderr or '')[-900:]}")
     return result
