@@ -138,6 +138,8 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
     case setAuthorityRoot = "http set --acme-cacert <file>"
     case setAuthorityContact = "http set --acme-email <address>"
     case skipDoorCheck = "http set --acme-skip-check"
+    case moveDashboard = "dashboard enable --port 9443"
+    case certifyDashboard = "dashboard enable --host <host> --tls-cert FILE --tls-key FILE"
     case moveDoor = "http set --ports HTTP,HTTPS"
 
     // MARK: Volumes

@@ -79,11 +79,7 @@ extension ProblemSurvey {
                 : Docker.Remedy("Once the cause is gone", .renewCertificate, host)
         ]
         if isOwn, service == nil {
-            problem.remedies = [
-                Docker.Remedy(
-                    "Store a new one", "swarmctl", "dashboard", "enable", "--host", host, "--tls-cert", "FILE",
-                    "--tls-key", "FILE")
-            ]
+            problem.remedies = [Docker.Remedy("Store a new one", .certifyDashboard, host)]
         }
         return problem
     }

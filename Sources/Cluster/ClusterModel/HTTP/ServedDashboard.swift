@@ -68,7 +68,7 @@ extension FrontDoor {
         guard let dashboard else { return nil }
         let hasHost = !dashboard.host.isEmpty
         if let port = spec.port(ofDoor: hasHost ? hostPorts : [dashboard.port]) {
-            let remedy = hasHost ? FrontDoor.moveRemedy : "move the dashboard with `swarmctl dashboard enable --port`"
+            let remedy = hasHost ? FrontDoor.moveRemedy : "move the dashboard with \(Remedy.moveDashboard)"
             return
                 "service '\(spec.name)' and the dashboard cannot both have port \(port): publish another, or \(remedy)"
         }

@@ -56,13 +56,13 @@ extension FrontDoor {
             throw Failure(
                 .alreadyExists,
                 "the front door and the dashboard cannot both have port \(dashboard.port): give the dashboard a host "
-                    + "name or another port, with `swarmctl dashboard enable`")
+                    + "name or another port, as with \(Remedy.moveDashboard)")
         }
         guard dashboard.host.isEmpty || tables.ingressNetwork != nil else {
             throw Failure(
                 .failedPrecondition,
                 "the front door reaches the dashboard through the ingress network, and there is none: "
-                    + "create it with `swarmctl network create --ingress ingress`")
+                    + "create it with \(Remedy.createIngress)")
         }
     }
 
