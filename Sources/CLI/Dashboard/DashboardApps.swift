@@ -1,3 +1,5 @@
+import NIOHTTP1
+
 /// The requests of the page's gallery of applications, below `/apps`.
 struct DashboardApps: Hashable {
     /// - Parameter words: the path's words after the first.

@@ -1,3 +1,5 @@
+import NIOHTTP1
+
 /// The requests of the page's users and logins, below `/people`.
 struct DashboardPeople: Hashable {
     /// - Parameter words: the path's words after the first.

@@ -1,3 +1,5 @@
+import NIOHTTP1
+
 /// The requests of the page's settings, below `/setup`.
 struct DashboardSetup: Hashable {
     /// - Parameter words: the path's words after the first.
