@@ -158,7 +158,7 @@ extension UserRoute {
 extension CallerRoute {
     var access: RouteAccess {
         switch self {
-        case .identity, .ticket: .anyone
+        case .identity, .ticket, .login: .anyone
         }
     }
 }

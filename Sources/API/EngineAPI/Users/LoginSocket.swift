@@ -13,7 +13,8 @@ import Synchronization
 /// Opens sessions for programs on this machine that act for a user: the forced command of sshd, and the dashboard.
 ///
 /// A session is a socket of its own, for the requesting account alone, so these programs need no other protocol than
-/// the API's. Every account may connect and redeem a ticket. Only the SSH account and root may vouch for an SSH key.
+/// the API's. Every account may connect with a ticket or a password. Only the SSH account and root may vouch for an
+/// SSH key.
 final class LoginSocket: Sendable {
     private typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 
@@ -54,6 +55,11 @@ final class LoginSocket: Sendable {
                 var input = inbound.makeAsyncIterator()
                 do {
                     try await self.serve(peer, connection.channel, &input, outbound)
+                } catch let refusal as PasswordRefusal {
+                    var answer = AccessJSON.LoginAnswer(Refusal: refusal.description)
+                    if refusal == .needsCode { answer.NeedsCode = true }
+                    if case .wait(let seconds) = refusal { answer.RetryInSeconds = seconds }
+                    try await LoginSocket.send(answer, to: outbound)
                 } catch {
                     let reason = error is Failure ? "\(error)" : "this manager cannot open a session: \(error)"
                     try await LoginSocket.send(AccessJSON.LoginAnswer(Refusal: reason), to: outbound)
@@ -88,8 +94,8 @@ final class LoginSocket: Sendable {
         }
         let request = try DockerJSON.decode(AccessJSON.LoginRequest.self, from: line)
         let address = request.Origin.flatMap { IPAddress($0) }?.description ?? "local, uid \(peer.uid)"
-        let origin = address + (request.Ticket == nil ? " (ssh)" : " (dashboard)")
-        let grant = try await identify(request, peer, origin)
+        let origin = address + (request.SSHKey == nil ? " (dashboard)" : " (ssh)")
+        let (grant, browser) = try await identify(request, peer, address, origin)
         if request.IsQuery == true { return try await LoginSocket.send(.init(User: grant.name), to: output) }
         try count(grant, by: 1)
         defer { try? count(grant, by: -1) }
@@ -102,7 +108,9 @@ final class LoginSocket: Sendable {
             throw Failure(.internal, "cannot hand \(socket.path) to uid \(peer.uid): \(Errno.current)")
         }
         let server = EngineServer(api: api.acting(under: grant, from: origin), socket: socket, logger: logger) {
-            try? await LoginSocket.send(.init(User: grant.name, Socket: socket.path), to: output)
+            var answer = AccessJSON.LoginAnswer(User: grant.name, Socket: socket.path)
+            answer.Browser = browser
+            try? await LoginSocket.send(answer, to: output)
         }
         let serving = Task {
             defer { ConnectionEnd.cut(channel) }
@@ -126,16 +134,33 @@ final class LoginSocket: Sendable {
         }
     }
 
-    private func identify(_ request: AccessJSON.LoginRequest, _ peer: LocalPeer, _ origin: String) async throws -> Grant
-    {
-        switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Ticket) {
-        case (let key?, nil):
+    /// - Returns: also the browser's token, after a password.
+    private func identify(
+        _ request: AccessJSON.LoginRequest, _ peer: LocalPeer, _ address: String, _ origin: String
+    ) async throws -> (Grant, String?) {
+        let isQuery = request.IsQuery == true
+        switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Ticket, request.Link, request.Name) {
+        case (let key?, nil, nil, nil):
             guard peer.uid == geteuid() || peer.account == LoginSocket.sshAccount else {
                 throw Failure(.permissionDenied, "only the account \(LoginSocket.sshAccount) logs in with SSH keys")
             }
-            return try Grant(key: key, isSSH: true, in: try await api.managerTables(), at: api.cluster.now())
-        case (nil, let ticket?) where request.IsQuery != true: return try await redeem(ticket, origin)
-        default: throw Failure(.invalidArgument, "a login needs either the fingerprint of an SSH key, or a ticket")
+            return (try Grant(key: key, isSSH: true, in: try await api.managerTables(), at: api.cluster.now()), nil)
+        case (nil, let ticket?, nil, nil) where !isQuery: return (try await redeem(ticket, origin), nil)
+        case (nil, nil, let link?, nil):
+            if isQuery { return (try api.holder(ofLink: link).grant, nil) }
+            return try await api.setPassword(request.Password ?? "", byLink: link, from: origin)
+        case (nil, nil, nil, let name?) where !isQuery:
+            do {
+                return try await api.logIn(name.lowercased(), request, at: address, from: origin)
+            } catch let refusal as PasswordRefusal where refusal.isGuess {
+                // A name that is no user's may be a password in the wrong field.
+                let user = api.users.applied()?.user(named: name.lowercased())?.name ?? "an unknown user"
+                logger.warning("no login of \(user) from \(origin): \(refusal)")
+                throw refusal
+            }
+        default:
+            throw Failure(
+                .invalidArgument, "a login needs either the fingerprint of an SSH key, a ticket, a link or a name")
         }
     }
 

@@ -90,9 +90,9 @@ extension NIOSSLCertificate {
 
 /// The secrets of invitations and tickets. The state has only their digests, so comparing needs no constant time.
 enum UserSecret {
-    static func fresh(bytes count: Int) -> String {
-        Hexadecimal.text(of: (0..<count).map { _ in UInt8.random(in: .min ... .max) })
-    }
+    static func fresh(bytes count: Int) -> String { Hexadecimal.text(of: key(bytes: count)) }
+
+    static func key(bytes count: Int) -> [UInt8] { (0..<count).map { _ in UInt8.random(in: .min ... .max) } }
 
     static func digest(of bytes: some Sequence<UInt8>) -> [UInt8] { Array(SHA256.hash(data: Array(bytes))) }
 }

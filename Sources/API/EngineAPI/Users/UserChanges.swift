@@ -51,9 +51,20 @@ extension User {
                     digest: UserSecret.digest(of: key.bytes), sshType: key.type, comment: key.comment, addedAt: now),
                 in: tables)
         }
+        if change.RemoveLogin == true { (login, link) = (nil, nil) }
         guard let seconds = change.InviteForSeconds else { return }
+        if seconds == 0 { link = nil }
         self.invitation = try User.end(after: seconds, now).map { OneTimeSecret(digest: invitation, expiresAt: $0) }
         if self.invitation != nil { _ = try Grant(self, key: [], at: now) }
+    }
+
+    /// - Parameter digest: of the link's secret.
+    mutating func setLink(_ digest: [UInt8], for seconds: Int64, at now: Timestamp) throws(Failure) {
+        guard let end = try User.end(after: seconds, now) else {
+            throw Failure(.invalidArgument, "a link must be valid for some time")
+        }
+        _ = try Grant(self, key: [], at: now)
+        link = OneTimeSecret(digest: digest, expiresAt: end)
     }
 
     private static func end(after seconds: Int64, _ now: Timestamp) throws(Failure) -> Timestamp? {
@@ -128,5 +139,8 @@ extension AccessJSON.User {
                 Comment: key.comment, AddedAt: key.addedAt.rfc3339)
         }
         if let end = user.invitation?.expiresAt, now < end { InvitedUntil = end.rfc3339 }
+        if let end = user.link?.expiresAt, now < end { LinkUntil = end.rfc3339 }
+        if user.login != nil { HasPassword = true }
+        if user.login?.hasFactor == true { HasSecondFactor = true }
     }
 }

@@ -15,6 +15,7 @@ final class UserGate: Sendable {
         weak var listeners: UserListeners?
     }
 
+    let passwords = PasswordChecks()
     let applied: @Sendable () -> ClusterTables?
     private let now: @Sendable () -> Timestamp
     private let state = Mutex(State())

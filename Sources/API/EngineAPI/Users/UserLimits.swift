@@ -19,6 +19,22 @@ enum UserLimits {
     /// Open connections at one manager, so that no user takes all of its file descriptors.
     static let connectionsPerUser = 2048
 
+    /// In Unicode scalars. OWASP asks for 15 where a password can be the only factor.
+    static let passwordLength = 15...256
+    /// Characters of a password that continue no sequence, repetition or well-known word.
+    static let unforeseenCharacters = 8
+    /// Argon2id's costs, above OWASP's minimum of 19 MiB and two passes.
+    static let hashBytes = 32 << 20
+    static let hashPasses: UInt64 = 3
+    /// Passwords that wait for each of a manager's two threads that hash.
+    static let waitingHashes = 32
+    /// Wrong passwords and codes from one address, browser or session, at one manager.
+    static let guessesOfOne = GuessLimits.Rate(atOnce: 10, interval: .seconds(180))
+    /// Those for one name. It is the higher rate, so that a single client cannot use it up.
+    static let guessesOfName = GuessLimits.Rate(atOnce: 20, interval: .seconds(120))
+    /// RFC 4226 §4 recommends 160 bits.
+    static let factorKeyBytes = 20...64
+
     /// The TLS handshake, the whole of an enrolment, or the request at the login socket.
     static let identificationTimeout = Duration.seconds(30)
     static let unidentifiedConnections = 512

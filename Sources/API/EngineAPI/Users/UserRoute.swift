@@ -51,12 +51,13 @@ enum UserRoute: SubjectRoute {
 
 /// Routes about the caller itself.
 enum CallerRoute: SubjectRoute {
-    case identity, ticket
+    case identity, ticket, login
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path) {
         case (.get, ["whoami"]): self = .identity
         case (.post, ["whoami", "ticket"]): self = .ticket
+        case (.post, ["whoami", "login"]): self = .login
         default: return nil
         }
     }
@@ -70,10 +71,17 @@ enum CallerRoute: SubjectRoute {
             if case .limited(let deploy, let view) = api.caller.rights {
                 (identity.Deploy, identity.View) = (deploy, view)
             }
-            if let grant = api.grant {
-                identity.ExpiresAt = try await api.managerTables().users[grant.user]?.expiresAt?.rfc3339
+            if let grant = api.grant, let user = try await api.managerTables().users[grant.user] {
+                let shown = AccessJSON.User(user, at: api.cluster.now())
+                identity.ExpiresAt = shown.ExpiresAt
+                (identity.HasPassword, identity.HasSecondFactor) = (shown.HasPassword, shown.HasSecondFactor)
             }
             return try Reply.json(identity)
+        case .login:
+            let body = try await exchange.body(AccessJSON.LoginChange.self)
+            if let field = try body.unsupported().first { throw Failure(.invalidArgument, "\(field): unknown field") }
+            try await api.changeLogin(body.value)
+            return Reply.empty(.noContent)
         case .ticket:
             guard let grant = api.grant else {
                 throw Failure(
@@ -82,7 +90,8 @@ enum CallerRoute: SubjectRoute {
                         + "\(Remedy.issueTicket("NAME"))")
             }
             guard !grant.isOfDashboard else {
-                throw Failure(.permissionDenied, "a ticket's session gets no further ticket: use a key")
+                let kind = grant.session == nil ? "ticket" : "password"
+                throw Failure(.permissionDenied, "a \(kind)'s session gets no further ticket: use a key")
             }
             return try Reply.json(
                 try await api.keepingRecord(of: api.caller).issueTicket(for: grant.name, key: grant.key))
@@ -100,7 +109,7 @@ extension ClusterTables {
 }
 
 extension EngineAPI {
-    /// A copy that may write a user's invitation, keys and tickets in that user's name.
+    /// A copy that may write a user's invitation, keys, tickets and login in that user's name.
     func keepingRecord(of caller: Caller) -> EngineAPI {
         var keeper = caller
         keeper.rights = .administrator
@@ -136,10 +145,15 @@ extension EngineAPI {
                 .invalidArgument, "addresses need an invitation, which holds up to \(UserLimits.invitationAddresses)")
         }
         let secret = UserSecret.fresh(bytes: Invitation.secretBytes)
+        let link = change.LinkForSeconds.map { (seconds: $0, secret: UserSecret.fresh(bytes: Invitation.secretBytes)) }
         var invitation: Invitation?
         try await write { tables in
             var user = isNew ? try newUser(name, in: tables) : try tables.existingUser(name)
             try user.apply(change, invitation: UserSecret.digest(of: secret.utf8), in: tables, at: cluster.now())
+            if let link {
+                if let refusal = StoredFeature.refusal(of: [.personalLogin], in: tables) { throw refusal }
+                try user.setLink(UserSecret.digest(of: link.secret.utf8), for: link.seconds, at: cluster.now())
+            }
             try checkOwnGrant(ifUser: user.id, becomes: user)
             let own: Change = isNew ? .create(.user(user)) : .update(.user(user), bySpec: true)
             guard isInviting else { return [own] }
@@ -161,7 +175,7 @@ extension EngineAPI {
         for stack in tables.stacks.sorted where stack.policy?.allowances.contains(where: \.kind.isDemand) == true {
             answer.Warnings += Demands.warnings(ofPatterns: change.AddDeploy ?? [], of: name, stack: stack.name)
         }
-        answer.Invitation = invitation?.description
+        (answer.Invitation, answer.LinkSecret) = (invitation?.description, link?.secret)
         if isInviting, let problem = await userListeners?.problem { answer.Warnings.append(problem) }
         return answer
     }

@@ -1,10 +1,10 @@
-import AccessSchema
+package import AccessSchema
 import ArgumentParser
 import DockerSchema
 import Glibc
 import LinuxSystem
 import Primitives
-import SwarmClient
+package import SwarmClient
 
 struct UserCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -25,17 +25,22 @@ struct UserCommand: AsyncParsableCommand {
         }
     }
 
-    /// Sends a change, and prints the invitation or else the user's name.
-    ///
-    /// - Parameter verb: `create` or `update`.
+    /// Sends a change, and prints the link, the invitation or else the user's name.
     fileprivate static func send(
         _ change: AccessJSON.UserChange, _ verb: String, _ name: String, _ engine: EngineClient, isQuiet: Bool = false
     ) async throws {
-        guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
-        let answer: AccessJSON.UserAnswer = try await asking {
-            try await engine.post(["users", name, verb], [], change)
-        }
+        // The address is asked first, so that a failure loses no link.
+        let dashboard = change.LinkForSeconds == nil ? nil : try await engine.dashboardURL()
+        let answer = try await engine.changeUser(name, change, verb)
         for warning in answer.Warnings { Console.error("WARNING: \(warning)") }
+        if let secret = answer.LinkSecret {
+            let link = AccessJSON.PasswordLink.url(base: dashboard ?? "https://DASHBOARD", secret: secret)
+            if isQuiet { return Console.line(link) }
+            Console.line("To choose a password as \(name), open this link:\n\n    \(link)\n")
+            return Console.error(
+                "The link works once, until \(answer.User.LinkUntil ?? "it expires"). It needs `swarmctl dashboard enable`."
+            )
+        }
         guard let invitation = answer.Invitation else { return Console.line(name) }
         if isQuiet { return Console.line(invitation) }
         Console.line("To use the cluster as \(name), run the following command:\n")
@@ -74,9 +79,23 @@ struct UserCommand: AsyncParsableCommand {
     }
 }
 
-struct InvitationOptions: ParsableArguments {
-    private static let usualValidity = "24h"
+extension EngineClient {
+    /// - Parameter verb: `create` or `update`.
+    package func changeUser(_ name: String, _ change: AccessJSON.UserChange, _ verb: String) async throws
+        -> AccessJSON.UserAnswer
+    {
+        guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
+        return try await UserCommand.asking { try await post(["users", name, verb], [], change) }
+    }
+}
 
+extension AccessJSON.UserChange {
+    /// The validity of invitations and links.
+    package static let usualSeconds: Int64 = 86_400
+}
+
+struct InvitationOptions: ParsableArguments {
+    @Flag(help: "Print a link at which the user chooses a password for the dashboard") var browser = false
     @Option(help: ArgumentHelp("Time in which the invitation must be used (default: 24h)", valueName: "duration"))
     var valid: String?
     @Option(
@@ -89,10 +108,20 @@ struct InvitationOptions: ParsableArguments {
 
     fileprivate var isUsed: Bool { valid != nil || !addresses.isEmpty || quiet }
 
+    func validate() throws {
+        if browser, !addresses.isEmpty {
+            throw ValidationError("--address is for invitations of swarmctl: a link has the dashboard's address")
+        }
+    }
+
     fileprivate func apply(to change: inout AccessJSON.UserChange) throws {
         guard valid != "never" else { throw CommandFailure("--valid: an invitation must expire", status: .wrongUsage) }
-        change.InviteForSeconds = try UserCommand.seconds(valid ?? InvitationOptions.usualValidity, of: "--valid")
-        change.Addresses = addresses
+        let seconds = try valid.map { try UserCommand.seconds($0, of: "--valid") } ?? AccessJSON.UserChange.usualSeconds
+        if browser {
+            change.LinkForSeconds = seconds
+        } else {
+            (change.InviteForSeconds, change.Addresses) = (seconds, addresses)
+        }
     }
 }
 
@@ -106,6 +135,7 @@ struct UserAdd: EngineCommand {
             EXAMPLES
               swarmctl user add ci --deploy 'shop*' --view '*' --expires 90d
               swarmctl user add ada --admin --ssh-key ada.pub
+              swarmctl user add bob --deploy blog --browser
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -125,7 +155,7 @@ struct UserAdd: EngineCommand {
         guard admin == (deploy.isEmpty && view.isEmpty) else {
             throw ValidationError("give the user a role: either --admin, or --deploy PATTERN and --view PATTERN")
         }
-        if !sshKey.isEmpty, invitation.isUsed {
+        if !sshKey.isEmpty, !invitation.browser, invitation.isUsed {
             throw ValidationError(
                 "--valid, --address and --quiet are for invitations, and --ssh-key makes none: run `swarmctl user invite` "
                     + "afterwards")
@@ -137,18 +167,21 @@ struct UserAdd: EngineCommand {
         (change.Admin, change.AddDeploy, change.AddView) = (admin, deploy, view)
         change.ExpiresInSeconds = try expires.map { try UserCommand.seconds($0, of: "--expires") }
         change.AddSSHKeys = try UserCommand.sshKeys(in: sshKey)
-        if sshKey.isEmpty { try invitation.apply(to: &change) }
+        if sshKey.isEmpty || invitation.browser { try invitation.apply(to: &change) }
         try await UserCommand.send(change, "create", name, engine, isQuiet: invitation.quiet)
     }
 }
 
 struct UserInvite: EngineCommand {
     static let configuration = CommandConfiguration(
-        commandName: "invite", abstract: "Print an invitation for another machine of a user",
+        commandName: "invite", abstract: "Print an invitation for another machine of a user, or reset a password",
         discussion: """
-            It replaces an unused invitation. The user's keys stay valid.
+            It replaces an unused invitation. The user's keys stay valid. With --browser, the user's password and \
+            second factor end at once, and so do their sessions.
 
-            EXAMPLE: swarmctl user invite ada --address swarm.example.com
+            EXAMPLES
+              swarmctl user invite ada --address swarm.example.com
+              swarmctl user invite ada --browser
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -158,6 +191,7 @@ struct UserInvite: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var change = AccessJSON.UserChange()
         try invitation.apply(to: &change)
+        if invitation.browser { change.RemoveLogin = true }
         try await UserCommand.send(change, "update", name, engine, isQuiet: invitation.quiet)
     }
 }
@@ -186,7 +220,8 @@ struct UserUpdate: EngineCommand {
     var sshKeyAdd: [String] = []
     @Option(help: ArgumentHelp("Remove a certificate's key or an SSH key; repeatable", valueName: "fingerprint"))
     var keyRm: [String] = []
-    @Flag(help: "Withdraw an unused invitation") var invitationRm = false
+    @Flag(help: "Withdraw an unused invitation or link") var invitationRm = false
+    @Flag(help: "Remove the password and the second factor, and end their sessions") var passwordRm = false
 
     func run(_ engine: EngineClient) async throws {
         func given(_ values: [String]) -> [String]? { values.isEmpty ? nil : values }
@@ -197,6 +232,7 @@ struct UserUpdate: EngineCommand {
         (change.AddSSHKeys, change.RemoveKeys) = (given(try UserCommand.sshKeys(in: sshKeyAdd)), given(keyRm))
         change.ExpiresInSeconds = try expires.map { try UserCommand.seconds($0, of: "--expires") }
         change.InviteForSeconds = invitationRm ? 0 : nil
+        change.RemoveLogin = passwordRm ? true : nil
         guard change != AccessJSON.UserChange() else {
             throw CommandFailure(
                 "nothing to change: `swarmctl user update --help` lists the options", status: .wrongUsage)
@@ -222,7 +258,9 @@ struct UserList: EngineCommand {
     static func row(_ user: AccessJSON.User, now: Timestamp) -> [String: String] {
         let certificates = user.Keys.count { $0.Kind == "certificate" }
         let keys = [(certificates, "TLS"), (user.Keys.count - certificates, "SSH")].filter { $0.0 > 0 }
-        let words = keys.map { "\($0) \($1)" } + (user.InvitedUntil == nil ? [] : ["invited"])
+        var words = keys.map { "\($0) \($1)" }
+        if user.HasPassword == true { words.append(user.HasSecondFactor == true ? "password and code" : "password") }
+        if user.InvitedUntil != nil || user.LinkUntil != nil { words.append("invited") }
         let end = user.ExpiresAt.flatMap { Timestamp(rfc3339: $0) }
         return [
             "ID": user.ID, "Name": user.Name,
