@@ -1,4 +1,4 @@
-"""user_peer.py hold FOLDER HOST REQUEST | log-in REQUEST: the clients that test_users.py runs on the lab's hosts."""
+"""user_peer.py hold FOLDER HOST REQUEST | log-in REQUEST | session REQUEST: clients of users on the lab's hosts."""
 
 import contextlib
 import json
@@ -40,5 +40,15 @@ def log_in(request: str) -> None:
     subprocess.run([*client, "whoami", "-f", "{{.Name}} {{.Origin}}"], check=True)
 
 
+def session(request: str) -> None:
+    """Prints the login socket's answer, and ends when the daemon ends the session."""
+    connection = socket.socket(socket.AF_UNIX)
+    connection.connect(LOGIN_SOCKET)
+    connection.sendall(request.encode() + b"\n")
+    with contextlib.suppress(ConnectionResetError):
+        for line in connection.makefile():
+            print(line, end="", flush=True)
+
+
 if __name__ == "__main__":
-    {"hold": hold, "log-in": log_in}[sys.argv[1]](*sys.argv[2:])
+    {"hold": hold, "log-in": log_in, "session": session}[sys.argv[1]](*sys.argv[2:])
