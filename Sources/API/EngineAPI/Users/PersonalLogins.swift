@@ -15,7 +15,7 @@ extension EngineAPI {
             throw Failure(
                 .unauthenticated,
                 "the link was used or replaced, or has expired: an administrator prints a new one with "
-                    + "`swarmctl user invite NAME --browser`")
+                    + "\(Remedy.resetLogin("NAME"))")
         }
         return (user, try Grant(user, key: [], at: now))
     }
@@ -69,7 +69,7 @@ extension EngineAPI {
             throw Failure(
                 .failedPrecondition,
                 "\(caller.author.name) has no password: an administrator prints a link that sets one with "
-                    + "`swarmctl user invite NAME --browser`")
+                    + "\(Remedy.resetLogin("NAME"))")
         }
         if let password = change.NewPassword { try PasswordRules.check(password, of: grant.name) }
         let queue = users.passwords.known
