@@ -8,10 +8,14 @@ import unittest
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import PYTHON, LabCase, Result, eventually
+from harness import PYTHON, LabCase, Result, eventually, slow
+from harness.upgrades import ReleaseCase
 from user_peer import LOGIN_SOCKET
 
 PEER = Path(__file__).with_name("user_peer.py")
+SCRIPTS = Path(__file__).resolve().with_name("dashboard")
+BROWSER = SCRIPTS.parents[1] / "harness/browser.py"
+PICTURES = SCRIPTS.parents[2] / ".build/screenshots"
 PASSWORD, OTHER_PASSWORD = "plum orbit lantern nine", "ferry walnut cobalt six"
 FACTOR_KEY = "3132333435363738393031323334353637383930"
 WRONG = "wrong name or password"
@@ -24,16 +28,15 @@ class Session:
     answer: dict
 
 
-class PersonalLogins(LabCase):
-    managers, workers = 2, 0
-
+class LoginCase(LabCase):
     def invite(self, *words: str) -> str:
-        """Returns the link's secret, once both managers know it."""
+        """Returns the link's secret, once all managers know it."""
         link = self.swarmctl("user", *words, "--browser", "-q").text
         self.assertRegex(link, r"^https://[^/]+/#welcome=[0-9a-f]{32}$")
         secret = link.split("=")[1]
-        eventually(lambda: self.on("n2", "test", "-e", LOGIN_SOCKET))
-        self.becomes(lambda: self.log_in("n2", Link=secret, IsQuery=True).answer, {"User": words[1]})
+        last = self.nodes[self.managers - 1]
+        eventually(lambda: self.on(last, "test", "-e", LOGIN_SOCKET))
+        self.becomes(lambda: self.log_in(last, Link=secret, IsQuery=True).answer, {"User": words[1]})
         return secret
 
     def welcome(self, *role: str) -> Session:
@@ -67,6 +70,10 @@ class PersonalLogins(LabCase):
 
     def await_end(self, session: Session) -> None:
         self.becomes(session.process.poll, 0)
+
+
+class PersonalLogins(LoginCase):
+    managers, workers = 2, 0
 
     def test_a_link_works_once_and_gives_the_rights_of_its_user(self) -> None:
         secret = self.invite("add", self.name, "--view", "shop")
@@ -140,3 +147,50 @@ class PersonalLogins(LabCase):
         self.assertIn("RetryInSeconds", self.log_in(**right, Origin="198.51.100.3").answer)
         self.assertIn("RetryInSeconds", self.log_in(**right, Origin="198.51.100.3", Browser="00" + browser).answer)
         self.assertIn("Socket", self.log_in(**right, Origin="198.51.100.2", Browser=browser).answer)
+
+
+@slow
+class LoginsAfterAnUpgrade(LoginCase, ReleaseCase):
+    managers, workers, version = 1, 1, "0.8.0"
+
+    def test_a_password_needs_every_node_and_outlasts_a_restore(self) -> None:
+        self.old_swarmctl("user", "add", self.name, "--view", "shop")
+        self.fails_with("upgrade to 0.9.0", self.swarmctl, "user", "invite", self.name, "--browser")
+        self.upgrade("n1")
+        self.fails_with("node n2 runs 0.8.0", self.swarmctl, "user", "invite", self.name, "--browser")
+        self.swarmctl("user", "update", self.name, "--invitation-rm", "--password-rm")
+        self.upgrade("n2")
+        own = self.log_in(Link=eventually(lambda: self.invite("invite", self.name)), Password=PASSWORD)
+        self.old_swarmctl("user", "update", self.name, "--view-add", "blog")
+        self.await_end(own)
+        self.swarmctl("backup", "--key-file=key", "cluster.backup")
+        self.swarmctl("leave", "--force")
+        self.swarmctl("restore", "--key-file=key", "--advertise-addr", self.bed.address("n1"), "cluster.backup")
+        eventually(lambda: self.on("n1", "test", "-e", LOGIN_SOCKET))
+        again = self.log_in(Name=self.name, Password=PASSWORD, Browser=own.answer["Browser"])
+        self.assertEqual(again.answer["Browser"], own.answer["Browser"])
+
+
+@slow
+@unittest.skipUnless(shutil.which("chromium") and shutil.which("oathtool"), "there is no chromium or no oathtool")
+class LoginsInTheDashboard(LoginCase):
+    managers, workers, budget_seconds = 1, 0, 120
+
+    def test_an_administrator_manages_users_and_the_own_login(self) -> None:
+        """The clicks are in `dashboard/logins.js`."""
+        PICTURES.mkdir(parents=True, exist_ok=True)
+        self.welcome("--admin")
+        shared = self.write("password", "the shared password\n")
+        shared.chmod(0o600)
+        words = ["lab", "exec", "--dir", self.lab.folder, "n1", "--", self.lab.swarmctl, "dashboard"]
+        server = self.spawn([self.lab.swarmctl, *map(str, words), f"--password-file={shared}"], stderr=None, text=True)
+        given = {"name": self.name, "password": PASSWORD, "other": OTHER_PASSWORD, "pictures": str(PICTURES)}
+        script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "logins.js"))
+        link, script = server.stdout.readline().strip(), f"const given = {json.dumps(given)};\n{script}"
+        key, first, second = self.on("n1", BROWSER, self.folder / "chromium", link, input=script).text.split()
+
+        code = self.execute("oathtool", "--totp", "--base32", "--now=30 seconds", key).text
+        self.assertIn("Socket", self.log_in(Name=self.name, Password=OTHER_PASSWORD, Code=code).answer)
+        self.assertIn("Refusal", self.log_in(Link=first, Password=PASSWORD).answer)
+        colleague = self.log_in(Link=second, Password=PASSWORD)
+        self.assertEqual(self.within(colleague, "whoami").text, "eve: deploy blog*,shop")

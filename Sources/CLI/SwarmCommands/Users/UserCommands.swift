@@ -1,5 +1,6 @@
 package import AccessSchema
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 import Glibc
 import LinuxSystem
@@ -85,6 +86,13 @@ extension EngineClient {
         -> AccessJSON.UserAnswer
     {
         guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
+        if change.LinkForSeconds != nil || change.RemoveLogin != nil,
+            let version = EngineVersion(try await get(["info"], as: Docker.Info.self).ServerVersion),
+            version < StoredFeature.personalLogin.since
+        {
+            throw CommandFailure(
+                "users have no passwords in \(version): upgrade to \(StoredFeature.personalLogin.since) or later")
+        }
         return try await UserCommand.asking { try await post(["users", name, verb], [], change) }
     }
 }
