@@ -1,7 +1,7 @@
 import Access
 import AccessSchema
 import ClusterModel
-public import ClusterState
+import ClusterState
 import Glibc
 import LinuxSystem
 public import Logging
