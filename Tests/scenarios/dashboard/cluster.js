@@ -1,5 +1,5 @@
 // The clicks of scenarios/test_dashboard_cluster.py, which names one of the stories. It follows user.js.
-/* global all, confirmWith, enter, given, lookSoon, mustFit, pause, press, say, see, text, type, until */
+/* global all, composeText, confirmWith, enter, given, lookSoon, mustFit, pause, press, say, see, text, type, until */
 const stories = {
   async service() {
     await see("#summary", "Nodes up: 1 of 1; services: 1");
@@ -91,7 +91,7 @@ const stories = {
     await press("Deploy");
     await press("edited");
     await press("Edit");
-    const source = await until("the text", () => all("textarea")[0]?.value);
+    const source = await until("the text", composeText);
     await press("Show the difference");
     await see(".editor", "Deploying changes nothing.");
     await type("[name=compose]", source.replace("1000", "2000"));

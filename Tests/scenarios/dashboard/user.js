@@ -23,7 +23,11 @@ async function press(name) {
   await pause(0);
 }
 
+const composeText = () => all(".CodeMirror")[0]?.CodeMirror.getValue();
+
+// The selector `[name=compose]` stands for the file that the editor shows.
 async function type(selector, value) {
+  if (selector === "[name=compose]") return (await until("the editor", () => all(".CodeMirror")[0])).CodeMirror.setValue(value);
   const input = await until(selector, () => all(selector)[0]);
   input.value = value;
   input.dispatchEvent(new Event("input", {bubbles: true}));
