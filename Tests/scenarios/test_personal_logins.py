@@ -61,8 +61,8 @@ class LoginCase(LabCase):
 
     def change(self, session: Session, **body: str) -> str:
         """Returns the refusal, or nothing."""
-        socket = ["--unix-socket", session.answer["Socket"], "--noproxy", "*"]
-        answer = self.on(session.node, "curl", "-sS", *socket, "--json", json.dumps(body), "http://localhost/whoami/login")
+        curl = ["curl", "-sS", "--unix-socket", session.answer["Socket"], "--noproxy", "*"]
+        answer = self.on(session.node, *curl, "--json", json.dumps(body), "http://localhost/whoami/login")
         return answer.text and json.loads(answer.text)["message"]
 
     def code(self, time_of_day: float) -> str:
