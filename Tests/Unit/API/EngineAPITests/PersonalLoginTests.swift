@@ -152,24 +152,23 @@ struct GuessLimitTests {
 }
 
 struct PersonalLoginTests {
-    private var api = EngineAPI.fake
+    private let api: EngineAPI
     private var now: Timestamp { api.cluster.now() }
 
     private var ada: User { get async throws { try #require(try await api.cluster.tables().user(named: "ada")) } }
 
-    /// Ada has the link "secret".
+    /// Ada has the link "secret". The manager's own state never gets further than that.
     init() async throws {
+        let (cluster, images) = (FakeCluster(), FakeImages())
         var user = User(id: UserID(value: 1), name: "ada")
         user.view = ["shop"]
-        try user.setLink(UserSecret.digest(of: "secret".utf8), for: 60, at: now)
-        _ = try await api.cluster.propose(Transaction([.create(.user(user))], time: now))
-        try await catchUp()
-    }
-
-    /// Until the next call, the manager's own state lags behind the cluster's.
-    private mutating func catchUp() async throws {
-        let (tables, now) = (try await api.cluster.tables(), now)
-        api.users = UserGate(applied: { tables }, now: { now })
+        try user.setLink(UserSecret.digest(of: "secret".utf8), for: 60, at: cluster.now())
+        _ = try await cluster.propose(Transaction([.create(.user(user))], time: cluster.now()))
+        let tables = try await cluster.tables()
+        api = EngineAPI(
+            cluster: cluster, images: images, volumes: FakeVolumes(), node: FakeNode(),
+            containers: FakeContainers(images: images), files: FakeFiles(), networks: FakeNetworks(),
+            builds: FakeBuilds(), registry: FakeRegistry(), appliedTables: { tables }, endContainers: { [] })
     }
 
     private func welcome() async throws -> Grant { try await api.setPassword(password, byLink: "secret", from: "a").0 }
