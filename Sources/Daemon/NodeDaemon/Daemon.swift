@@ -135,7 +135,7 @@ public actor Daemon {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { [server] in try await server.run() }
                 group.addTask { try await users.run() }
-                group.addTask { [self] in try await dashboard.run { runtime } }
+                group.addTask { [self] in try await dashboard.run { self.runtime } }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await forViewers.run() }
                 if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }
