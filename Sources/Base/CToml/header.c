@@ -1,0 +1,2 @@
+// Swift reads the header as C, so it must compile as C too.
+#include "CToml.h"
