@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SourceSchema
 import StackClient
 import SwarmClient
 
