@@ -480,7 +480,7 @@ let shells: [Target] = [
         "Applications",
         [
             "Primitives", "ClusterModel", "Access", "LinuxSystem", "Compose", "DockerSchema", "AccessSchema",
-            "SwarmClient", "StackClient", "SwarmCommands", "CToml", argumentParser, crypto,
+            "ClusterState", "SwarmClient", "StackClient", "SwarmCommands", "CToml", argumentParser, crypto,
         ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(

@@ -1,9 +1,62 @@
-import NIOHTTP1
+import AccessSchema
+import Applications
+import DockerSchema
+import SwarmClient
 
-/// The requests of the page's gallery of applications, below `/apps`.
-struct DashboardApps: Hashable {
+/// The requests of the page's gallery of applications, below `/apps`. None names a catalogue, because the dashboard
+/// would fetch any address, or read any folder, for its visitor.
+struct DashboardApps: Hashable, Decodable {
+    private struct List: Encodable {
+        var origin, warning: String?
+        var entries: [Catalogue.Entry]
+    }
+
+    private struct Offer: Encodable {
+        var name: String
+        var lines, hostAccess: [String]
+        var needsHost: Bool
+        var compose: String?
+        var files, variables: [String: String]?
+    }
+
+    /// Nil asks for the list.
+    private var id: String?
+    private var choices: Application.Choices?
+    /// The access to the machine to which the user has agreed. With it, the answer has the texts for the editor.
+    private var accepted: [String]?
+
     /// - Parameter words: the path's words after the first.
-    init?(_ method: String, _ words: [String], _ query: DashboardQuery, _ body: [UInt8]) { nil }
+    init?(_ method: String, _ words: [String], _ query: DashboardQuery, _ body: [UInt8]) {
+        guard words.isEmpty, method == "POST", let wish = try? DockerJSON.decode(Self.self, from: body) else {
+            return nil
+        }
+        self = wish
+    }
 
-    func answer(at seat: DashboardSeat) async throws -> DashboardAnswer { .text("page not found", .notFound) }
+    func answer(at seat: DashboardSeat) async throws -> DashboardAnswer {
+        let caller = try await seat.engine.identity()
+        guard caller.Admin || !caller.Deploy.isEmpty else {
+            return .text("this is for those who may deploy", .forbidden)
+        }
+        let all = try await Catalogue.open(refreshes: id == nil)
+        guard let id, let choices else {
+            return try .json(List(origin: all.origin, warning: all.warning, entries: all.entries()))
+        }
+        let app = try Application(id, in: all, choices)
+        var offer = Offer(name: app.name, lines: app.lines, hostAccess: app.hostAccess, needsHost: app.needsHost)
+        guard let accepted else { return try .json(offer) }
+        try app.checkChoices()
+        if let open = offer.hostAccess.first(where: { !accepted.contains($0) }) {
+            throw CommandFailure("you have not agreed to this access to the machine: \(open)")
+        }
+        if try await app.hasLeftData(seat.engine) {
+            throw CommandFailure(
+                "the removed stack \(app.name) has left data that new passwords would not fit: choose another name, or "
+                    + "deploy its last files again with `swarmctl app install \(id) --name \(app.name)`")
+        }
+        (offer.compose, offer.files, offer.variables, offer.lines) = (
+            app.compose, app.files, app.variables, app.doorLogin
+        )
+        return try .json(offer)
+    }
 }

@@ -3,8 +3,8 @@ import ArgumentParser
 /// The help that fits a screen of 24 lines. Manual pages and completions are made from the whole tree of commands.
 enum Overview {
     private static let everyday = [
-        "init", "join", "stack", "status", "service", "logs", "exec", "node", "http", "git", "secret", "volume", "kit",
-        "dashboard", "check",
+        "init", "join", "stack", "app", "status", "service", "logs", "exec", "node", "http", "git", "secret", "volume",
+        "kit", "dashboard", "check",
     ]
     private static let nameColumns = 11
     private static let helpWords = ["help", "--help", "-h"]

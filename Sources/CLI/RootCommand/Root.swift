@@ -1,3 +1,4 @@
+import Applications
 public import ArgumentParser
 import ClusterModel
 import Dashboard
@@ -46,7 +47,8 @@ public struct Swarmctl: AsyncParsableCommand {
             """,
         groupedSubcommands: groups)
 
-    private static let groups = CommandGroup.all(dashboard: DashboardCommand.self, migrate: MigrateCommand.self)
+    private static let groups = CommandGroup.all(
+        dashboard: DashboardCommand.self, migrate: MigrateCommand.self, app: AppCommand.self)
     static let subcommands = groups.flatMap(\.subcommands)
 
     public init() {}
@@ -81,7 +83,7 @@ public struct Swarmctl: AsyncParsableCommand {
         let (command, type) = command(in: rest)
         rest = rest.dropFirst(command.count)
         if let fault = CommandNames.fault(of: rest.first, behind: command, type) { throw ValidationError(fault) }
-        if type is StackAllow.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
+        if type is StackAllow.Type || type is AppInstall.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
         let mayDiffer = rest.first?.hasPrefix("-") == true || rest.contains(where: OptionSpelling.hasTruth)
         guard mayDiffer, let type = type?.configuration.defaultSubcommand ?? type,
             type.configuration.subcommands.isEmpty

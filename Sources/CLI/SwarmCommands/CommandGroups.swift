@@ -3,7 +3,9 @@ import LocalLab
 
 extension CommandGroup {
     /// The top-level commands, in the order of `--help`. The parameters are those of the modules that import this one.
-    package static func all(dashboard: any ParsableCommand.Type, migrate: any ParsableCommand.Type) -> [CommandGroup] {
+    package static func all(
+        dashboard: any ParsableCommand.Type, migrate: any ParsableCommand.Type, app: any ParsableCommand.Type
+    ) -> [CommandGroup] {
         [
             CommandGroup(
                 name: "Cluster",
@@ -17,9 +19,8 @@ extension CommandGroup {
             CommandGroup(
                 name: "Application",
                 subcommands: [
-                    StackCommand.self, GitCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self,
-                    SecretCommand.self,
-                    ConfigCommand.self,
+                    StackCommand.self, app, GitCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self,
+                    SecretCommand.self, ConfigCommand.self,
                 ]),
             CommandGroup(
                 name: "Container",

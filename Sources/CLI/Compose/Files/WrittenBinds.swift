@@ -1,6 +1,7 @@
 import Primitives
 
 /// Turns the relative binds of files that were written in a browser into configs, because no machine has those files.
+/// A file that is declared as a secret is mounted as that.
 struct WrittenBinds {
     private let project: KeptProject
     /// The relative paths that a service binds writable.
@@ -8,6 +9,8 @@ struct WrittenBinds {
     /// The key of each file's config, by the file's path.
     private var keys: [String: String] = [:]
     private var takenKeys: Set<String>
+    /// The keys of the declared secrets, by their files.
+    private var secrets: [String: String] = [:]
 
     static func mount(in root: inout Element, from project: KeptProject, _ diagnostics: inout Diagnostics)
         throws(ComposeError)
@@ -15,6 +18,9 @@ struct WrittenBinds {
         let top = Field(root: root)
         var binds = WrittenBinds(project: project, takenKeys: Set(try top["configs"]?.members().map(\.key) ?? []))
         binds.writable = top.relativeBinds.filter { !$0.isReadOnly }.map(\.path.pathNames)
+        for secret in Field.children(of: top["secrets"]) {
+            binds.secrets[secret["file"]?.element.text ?? ""] = secret.key
+        }
         try root.change(["services", "*"]) { service throws(ComposeError) in
             try binds.mount(in: &service, &diagnostics)
         }
@@ -29,7 +35,7 @@ struct WrittenBinds {
 
     private mutating func mount(in service: inout Element, _ diagnostics: inout Diagnostics) throws(ComposeError) {
         let own = Field(root: service)
-        var (volumes, uses) = ([Element](), [Element]())
+        var (volumes, uses) = ([Element](), [String: [Element]]())
         for item in Field.children(of: own["volumes"]) {
             let bind = WrittenBind(item)
             let paths = bind.map { project.paths(at: $0.path) } ?? []
@@ -42,9 +48,9 @@ struct WrittenBinds {
                 let rest = path.pathNames.dropFirst(bind.path.pathNames.count)
                 let isScript = project.files[path]?.starts(with: "#!".utf8) == true
                 let target = "/" + (bind.target.pathNames + rest).joined(separator: "/")
-                let use = Element.emptyMap.appending("source", .value(key(of: path)))
+                let use = Element.emptyMap.appending("source", .value(secrets[path] ?? key(of: path)))
                     .appending("target", .value(target)).appending("mode", isScript ? .value("0555") : nil)
-                uses.append(use.placed(at: item.place))
+                uses[secrets[path] == nil ? "configs" : "secrets", default: []].append(use.placed(at: item.place))
             }
             if !bind.isReadOnly {
                 let names = paths.map(project.name).joined(separator: ", ")
@@ -60,9 +66,11 @@ struct WrittenBinds {
             volumes.append(hasData ? item.element : empty.placed(at: item.place))
         }
         if uses.isEmpty { return }
-        let written = try own["configs"]?.items().map(\.element) ?? []
         service = service.without("volumes").appending("volumes", .list(volumes))
-            .without("configs").appending("configs", .list(written + uses))
+        for (section, added) in uses.sorted(by: { $0.key < $1.key }) {
+            let written = try own[section]?.items().map(\.element) ?? []
+            service = service.without(section).appending(section, .list(written + added))
+        }
     }
 
     /// The file's name as far as a config's name can hold it.

@@ -8,9 +8,9 @@ package struct YAMLNode {
     }
 
     /// A position in the text, counted from 1.
-    struct Mark: Hashable {
-        var line: Int
-        var column: Int
+    package struct Mark: Hashable {
+        package var line: Int
+        package var column: Int
     }
 
     static let tagPrefix = "tag:yaml.org,2002:"
@@ -19,10 +19,14 @@ package struct YAMLNode {
     package var anchor: String?
     /// The tag as written, or that of text for a quoted scalar. Empty otherwise.
     var tag: String
-    var mark: Mark
+    package var mark: Mark
+    /// The position after its last character.
+    package var end = Mark(line: 0, column: 0)
+    /// Whether it is a sequence or mapping in brackets.
+    package var isFlow = false
 
     /// The text of a scalar.
-    var text: String? {
+    package var text: String? {
         if case .scalar(let text, _) = content { text } else { nil }
     }
 

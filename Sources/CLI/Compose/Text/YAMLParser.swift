@@ -30,6 +30,8 @@ package final class YAMLParser {
     private var survey = YAMLSurvey()
     private var open: [Container] = []
     private var anchors: [String: YAMLNode] = [:]
+    /// The end of the last event that has text.
+    private var lastEnd = YAMLNode.Mark(line: 1, column: 1)
 
     package init(_ text: String) {
         let colons = LeadingColons(text)
@@ -65,6 +67,8 @@ package final class YAMLParser {
     private func node(completedBy event: yaml_event_t) throws(YAMLFault) -> YAMLNode? {
         func name(_ text: UnsafeMutablePointer<UInt8>?) -> String? { text.map { String(cString: $0) } }
         let mark = Self.mark(event.start_mark)
+        let hasText = Self.mark(event.end_mark) != mark
+        if hasText || event.type == YAML_SCALAR_EVENT { lastEnd = Self.mark(event.end_mark) }
         func begin(anchor: UnsafeMutablePointer<UInt8>?, tag: UnsafeMutablePointer<UInt8>?) {
             let node = YAMLNode(content: .sequence([]), anchor: name(anchor), tag: name(tag) ?? "", mark: mark)
             open.append(Container(node: node))
@@ -80,6 +84,7 @@ package final class YAMLParser {
         case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT:
             let container = open.removeLast()
             node = container.node
+            node.isFlow = hasText
             node.content =
                 event.type == YAML_SEQUENCE_END_EVENT
                 ? .sequence(container.children) : try Self.mapping(of: container.children)
@@ -95,6 +100,7 @@ package final class YAMLParser {
             throw YAMLFault(kind: .syntax(problem: "found undefined alias", context: nil), mark: mark)
         default: return nil
         }
+        node.end = lastEnd
         if let anchor = node.anchor { anchors[anchor] = node }
         return node
     }

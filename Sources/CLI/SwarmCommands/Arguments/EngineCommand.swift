@@ -51,7 +51,7 @@ extension EngineCommand {
 }
 
 /// A command that waits for the cluster, and continues if its daemon restarts meanwhile.
-protocol WaitingCommand: EngineCommand {}
+package protocol WaitingCommand: EngineCommand {}
 
 extension ServiceCreate: WaitingCommand {}
 extension ServiceUpdate: WaitingCommand {}

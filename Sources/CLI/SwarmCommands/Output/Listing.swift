@@ -37,7 +37,7 @@ extension OutputOptions {
 }
 
 /// A list of objects as named fields.
-struct Listing {
+package struct Listing {
     /// The columns of the table, in order.
     var columns: [(title: String, field: String)]
     /// Rows also hold fields that are not columns, for `--format`.
@@ -52,7 +52,7 @@ struct Listing {
     var needsID = false
     var hasTaskNames = false
 
-    func print(_ options: OutputOptions) throws {
+    package func print(_ options: OutputOptions) throws {
         for line in try lines(options, width: options.isWhole ? nil : Console.width) { Console.data(line) }
     }
 
@@ -128,4 +128,11 @@ package enum Inspection {
 extension String {
     /// The first characters of an id.
     package func shortID(_ isWhole: Bool) -> String { isWhole ? self : String(prefix(CommandLimits.shortIDCharacters)) }
+}
+
+extension Listing {
+    /// The first column is the key.
+    package init(keyed columns: [(title: String, field: String)], rows: [[String: String]]) {
+        self.init(columns: columns, rows: rows, key: columns[0].field)
+    }
 }

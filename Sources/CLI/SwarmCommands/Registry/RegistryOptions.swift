@@ -1,5 +1,5 @@
 import ArgumentParser
-import StackClient
+package import StackClient
 
 /// The options that select a registry account.
 struct CredentialOptions: ParsableArguments {
@@ -28,7 +28,7 @@ package struct RegistryAuthOptions: ParsableArguments {
         }
     }
 
-    var choice: RegistryChoice {
+    package var choice: RegistryChoice {
         RegistryChoice(username: credentials.username, registries: authRegistry, isSentToNodes: withRegistryAuth)
     }
 

@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
-import StackClient
+package import StackClient
 import SwarmClient
 
 struct StackCommand: AsyncParsableCommand {
@@ -113,7 +113,7 @@ struct StackDeploy: EngineCommand {
 
 extension StackDeployment {
     /// - Parameter hint: ends the message after Ctrl-C.
-    func runInterruptibly(adding hint: String? = nil, _ run: () async -> DeploymentOutcome) async throws {
+    package func runInterruptibly(adding hint: String? = nil, _ run: () async -> DeploymentOutcome) async throws {
         let (notes, recorder) = (notes, recorder)
         let interruption = await CommandInterruption(
             farewell: { notes.cancel(await recorder.interrupt()) }, { notes.text + (hint.map { "\n" + $0 } ?? "") })

@@ -4,7 +4,7 @@ import Compose
 import FoundationEssentials
 import Glibc
 import LinuxSystem
-import StackClient
+package import StackClient
 import SwarmClient
 
 struct StackEdit: EngineCommand {
@@ -97,7 +97,7 @@ struct Declined: Error, CustomStringConvertible {
 
 extension KeptDeployment.Review {
     /// No option answers them.
-    func askQuestions() throws {
+    package func askQuestions() throws {
         guard LocalTerminal.isInput || questions.isEmpty else {
             let head = "nothing was deployed, because only an answer at a terminal can confirm this:"
             throw CommandFailure(([head] + questions.map { "! " + $0 }).joined(separator: "\n"))

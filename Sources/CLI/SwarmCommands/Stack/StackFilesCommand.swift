@@ -69,14 +69,16 @@ struct StackFilesCommand: EngineCommand {
 }
 
 /// A folder that takes kept files. Their paths are another user's input.
-struct KeptFolder {
+package struct KeptFolder {
     let root: String
+
+    package init(root: String) { self.root = root }
 
     /// Writes nothing if any file is in the way. Files may hold passwords, so only their owner can read them.
     ///
     /// - Parameter folder: it becomes the root, or a folder below it if some files are outside of it.
     /// - Returns: the paths of the files.
-    func write(_ files: [String: [UInt8]], around folder: String, overwrites: Bool) throws -> [String] {
+    package func write(_ files: [String: [UInt8]], around folder: String, overwrites: Bool) throws -> [String] {
         let named = try files.sorted { $0.key < $1.key }.map { (names: try Self.names(in: $0.key), bytes: $0.value) }
         var base = try Self.names(in: folder)
         while !base.isEmpty, !named.allSatisfy({ $0.names.dropLast().starts(with: base) }) { base.removeLast() }

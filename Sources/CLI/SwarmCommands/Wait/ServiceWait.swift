@@ -3,7 +3,7 @@ import ClusterModel
 import Deploying
 import DockerSchema
 import Primitives
-import StackClient
+package import StackClient
 import SwarmClient
 
 /// Whether and how long a command waits.
@@ -25,7 +25,7 @@ package struct WaitOptions: ParsableArguments {
     /// Rejects an invalid `--timeout` before anything is changed.
     package func validate() throws { _ = try limit() }
 
-    func value() throws -> Waiting { Waiting(limit: try limit(), detach: detach, quiet: quiet) }
+    package func value() throws -> Waiting { Waiting(limit: try limit(), detach: detach, quiet: quiet) }
 
     func limit() throws -> Duration? { try FlagValue.waitLimit(timeout) }
 }

@@ -1,0 +1,155 @@
+package import ArgumentParser
+import ClusterModel
+import Compose
+import FoundationEssentials
+import Glibc
+import StackClient
+package import SwarmClient
+package import SwarmCommands
+
+package struct AppInstall: ClusterCommand, WaitingCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "install", abstract: "Deploy an application as a new stack",
+        discussion: """
+            Shows the plan, asks, stores the generated passwords as the stack's variables, and deploys. It never changes a \
+            running stack. After `stack rm`, it deploys that stack's last files and variables again, over its volumes.
+
+            EXAMPLES
+              swarmctl app install wordpress --host blog.example.com
+              swarmctl app install wordpress --host shop.example.com --name shop --protect --yes
+              swarmctl app install wordpress --host blog.example.com --to blog
+            """)
+
+    @OptionGroup package var connection: ConnectionOptions
+    @OptionGroup var source: CatalogueOptions
+    @Argument(help: "Name of the application") var application: String
+    @Option(help: ArgumentHelp("Its host name; --host NAME means the same", valueName: "name")) var httpHost: String?
+    @Option(help: "Name of the stack (default: the application's)") var name: String?
+    @Option(help: ArgumentHelp("Set a variable of `app show`; repeatable", valueName: "name=value"))
+    var set: [String] = []
+    @Flag(help: "Let the front door ask for a generated password, so that no stranger is the first visitor")
+    var protect = false
+    @Flag(help: "Agree to what the plan lists as access to the machine, which --yes does not")
+    var allowHostAccess = false
+    @Flag(name: .shortAndLong, help: "Do not ask") var yes = false
+    @Flag(help: "Only show the plan") var dryRun = false
+    @Option(help: ArgumentHelp("Only write a project for `stack deploy` to this folder", valueName: "folder"))
+    var to: String?
+    @OptionGroup var wait: WaitOptions
+    @OptionGroup(title: "Registry") var registry: RegistryAuthOptions
+
+    package init() {}
+
+    package func validate() throws {
+        guard set.allSatisfy({ $0.dropFirst().contains("=") }) else { throw ValidationError("--set takes NAME=VALUE") }
+        if to == "" { throw ValidationError("--to needs a folder") }
+    }
+
+    private var given: [String: String] {
+        let pairs = set.map { $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }
+        return Dictionary(pairs.map { (String($0[0]), String($0[1])) }) { $1 }
+    }
+
+    package func run(_ engine: EngineClient) async throws {
+        let choices = Application.Choices(stack: name, host: httpHost, values: given, protects: protect)
+        let app = try Application(application, in: try await source.open(), choices)
+        if let to { return try write(app, to: to) }
+        let resumes = try await app.hasLeftData(engine)
+        var stack = try await KeptStack(app.name, engine)
+        let leftovers = stack.storedValues.keys.filter { app.variables[$0] == nil }
+        if !resumes {
+            try app.checkChoices()
+            (stack.project, stack.storedValues) = (Application.project(app.compose, app.files), app.variables)
+        }
+        let (waiting, account) = (try wait.value(), registry.choice)
+        func deployment(_ stack: KeptStack) async throws -> KeptDeployment {
+            try await KeptDeployment(stack, engine) { ($0.wait, $0.registry) = (waiting, account) }
+        }
+        var kept = try await deployment(stack)
+        let plan = kept.deployment.plan
+        let hosts = resumes ? Set(plan.services.flatMap(\.spec.httpClaims).map(\.host.description)) : app.hosts
+        let access = HostAccess.of(plan, hosts: hosts, try await kept.deployment.findingsForDeployers())
+        try show(resumes ? try lines(resuming: kept, as: app, hosts: hosts) : lines(of: app), access: access)
+        HiddenValues.hide(kept.hidden)
+        let review = try await kept.review()
+        if review.preview.isRefused {
+            throw CommandFailure((["nothing was installed:"] + review.preview.obstacles).joined(separator: "\n"))
+        }
+        if dryRun { return }
+        try review.askQuestions()
+        guard try yes || Console.confirms("Install it as stack \(app.name)? [y/N] ") else {
+            throw CommandFailure("nothing was installed")
+        }
+        if !resumes {
+            // Somebody may have taken the name while the user was reading.
+            guard try await !app.hasLeftData(engine) else {
+                throw CommandFailure("stack \(app.name) has changed: try again")
+            }
+            _ = try await engine.storeVariables(ofStack: app.name, setting: app.variables, removing: leftovers)
+            var current = try await KeptStack(app.name, engine)
+            current.project = stack.project
+            kept = try await deployment(current)
+            app.doorLogin.forEach(Console.row)
+        }
+        do { try await kept.deployment.runInterruptibly { await kept.run() } } catch {
+            // Passwords that no data depends on would only be in the way of the next attempt.
+            if let now = try? await KeptStack(app.name, engine), !now.hasServices, now.exportNotes != nil {
+                _ = try? await engine.storeVariables(
+                    ofStack: app.name, setting: [:], removing: Array(app.variables.keys))
+            }
+            throw error
+        }
+        for address in plan.addresses { Console.row("Open \(address)") }
+        if !stack.storedValues.isEmpty { Console.row("`swarmctl app logins \(app.name)` shows the generated logins") }
+    }
+
+    private func lines(of app: Application) -> [String] {
+        let offer =
+            "Many applications belong to their first visitor. With --protect, the front door asks for a password"
+        return app.lines + (app.hosts.isEmpty || protect ? [] : [offer])
+    }
+
+    private func lines(resuming kept: KeptDeployment, as app: Application, hosts: Set<String>) throws -> [String] {
+        let texts = Array(kept.stack.storedValues.values) + Array(hosts)
+        var other = given.filter { _, value in !texts.contains { $0.contains(value) } }.keys.map { "--set \($0)" }
+        if httpHost != nil, !app.hosts.isSubset(of: hosts) { other.append("--host") }
+        let routes = kept.deployment.plan.services.flatMap(\.spec.httpRoutes)
+        if protect, routes.contains(where: { $0.auth == nil }) { other.append("--protect") }
+        let fact = "removed stack \(app.name) has left data, so its last files and passwords are deployed again"
+        if other.isEmpty { return ["The " + fact] + kept.deployment.plan.lines }
+        throw CommandFailure(
+            "the \(fact): leave out \(other.sorted().joined(separator: ", ")), or choose another --name")
+    }
+
+    private func show(_ lines: [String], access: [String]) throws {
+        (lines + Application.section("Access to the machine", access)).forEach(Console.row)
+        if access.isEmpty || allowHostAccess { return }
+        throw CommandFailure(
+            "nothing was installed, because \(application) asks for access to the machine, which may amount to root on "
+                + "all nodes: add --allow-host-access only if you trust its template and its images")
+    }
+
+    private func write(_ app: Application, to folder: String) throws {
+        try app.checkChoices()
+        let values = app.values.merging(app.variables) { $1 }.merging(["COMPOSE_PROJECT_NAME": app.name]) { $1 }
+        let project = Application.project(app.compose, app.files.merging([".env": Application.envFile(values)]) { $1 })
+        // `stack deploy` binds relative paths, so the plan has to be read as it reads it.
+        let loader = ComposeLoader(stack: app.name, environment: values, folder: project.folder) { path in
+            guard let bytes = project.files[path] else { throw UnreadableFile.isMissing }
+            return bytes
+        }
+        let plan = try loader.load(project.composeFiles)
+        try show(lines(of: app), access: HostAccess.of(plan, hosts: app.hosts))
+        if dryRun { return }
+        try FileManager.default.createDirectory(
+            atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+        let paths = try KeptFolder(root: folder).write(project.files, around: project.folder, overwrites: false)
+        // Containers read them as any user.
+        for path in paths where path.hasPrefix(folder + "/files/") { chmod(path, 0o644) }
+        for name in plan.namedVariables.intersection(ProcessInfo.processInfo.environment.keys).sorted() {
+            Console.warning("`stack deploy` would give the stack \(name) of your shell: unset it first")
+        }
+        app.doorLogin.forEach(Console.row)
+        Console.row("`swarmctl stack deploy -c \(folder)/compose.yml` deploys it. Its .env has the generated logins")
+    }
+}

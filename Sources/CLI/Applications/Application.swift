@@ -1,0 +1,172 @@
+import AccessSchema
+import ClusterModel
+import Compose
+import DockerSchema
+import Primitives
+import StackClient
+package import SwarmClient
+
+/// A template as a stack that can be deployed. It is read like kept files: no file or variable of this machine has a
+/// part in it. Its texts are those of the dashboard's editor.
+package struct Application {
+    package struct Choices: Codable, Hashable, Sendable {
+        var stack, host: String?
+        var values: [String: String]?
+        /// Whether the front door asks for a password.
+        var protects: Bool?
+    }
+
+    package let name, compose: String
+    /// By their paths from the compose file's folder. `.env` only names the ``variables``, and has the other values.
+    package private(set) var files: [String: String]
+    /// The generated and given values, which are stored.
+    package private(set) var variables: [String: String] = [:]
+    /// Whether a route or a value has the host name.
+    package let needsHost: Bool
+    let id: String
+    let hosts: Set<String>
+    let plan: StackPlan
+    private(set) var values: [String: String] = [:]
+    private let choices: Choices
+    private let doorPassword = TemplateValues.random(24)
+    private let title: [String]
+    private let domains: [String: String]
+
+    package init(_ id: String, in catalogue: Catalogue, _ choices: Choices) throws {
+        guard catalogue.has(id) else {
+            throw CommandFailure("there is no application \(id): `swarmctl app search` lists all")
+        }
+        (self.id, self.choices, name) = (id, choices, choices.stack ?? id.replacing(".", with: "-"))
+        let (host, entry) = (try HostName(choices.host ?? "your-host.example").description, catalogue.entry(id))
+        let origin = TerminalText.line(Self.heading(of: id) + "\(catalogue.origin). \(catalogue.licence)")
+        title = ["\(entry.name ?? id) \(entry.version ?? ""): \(entry.description ?? "")", String(origin.dropFirst(2))]
+        let login =
+            choices.protects == true ? "admin:" + DoorPassword.hash(doorPassword, salt: TemplateValues.random(16)) : nil
+        let settings: TemplateSettings
+        do {
+            let text = try catalogue.text("template.toml", of: id)
+            settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:])
+            (hosts, domains) = (Set(settings.routes.map(\.host.description)), settings.domains)
+            // Dokploy serves plain HTTP by default, but the front door redirects a public name to HTTPS.
+            var secure = Set(settings.routes.map(\.host).filter { !$0.isPrivate }.map(\.description))
+            secure.formUnion(
+                settings.environment.filter { secure.contains($1) }.keys.flatMap { ["${\($0)}", "$" + $0] })
+            func adapted(_ text: String) -> String {
+                text.replacing(/http:\/\/([\w.:${}-]++)/) { secure.contains(String($0.1)) ? "https://" + $0.1 : $0.0 }
+            }
+            let written = adapted(try catalogue.text("docker-compose.yml", of: id)).replacing(
+                "../files", with: "./files")
+            compose = origin + "\n" + (try Translation.text(of: written, settings, login: login))
+            files = try settings.files.mapValues { try settings.values.resolved(adapted($0)) }
+            // Most variables of that prefix would choose the files or the stack.
+            for (key, text) in settings.environment where !key.hasPrefix("COMPOSE_") || key == "COMPOSE_PROFILES" {
+                let value = try settings.values.resolved(adapted(text).replacing(/^\.\.\/files/, with: "./files"))
+                if settings.values.tokens(in: text).isEmpty { values[key] = value } else { variables[key] = value }
+            }
+            for token in settings.files.values.flatMap(settings.values.tokens(in:)).map({ settings.values.tokens[$0] })
+            where !variables.values.contains(where: { $0.contains(token.text) }) {
+                var key = token.name.uppercased()
+                while variables[key] ?? values[key] != nil { key += "_" }
+                if token.jwtKey == nil { variables[key] = token.text }
+            }
+            files[".env"] = variables.keys.sorted().map { $0 + "\n" }.joined() + Self.envFile(values)
+            plan = try Self.project(compose, files).load(stack: name, stored: StoredVariables(variables)).plan
+            if let service = plan.services.first(where: { $0.build != nil }) {
+                throw CommandFailure("the service \(service.key) has to be built")
+            }
+        } catch { throw CommandFailure("the template \(id) cannot be used: \(CommandFailure.text(of: error))") }
+        needsHost = ([compose] + files.values + variables.values).contains { $0.contains(host) }
+        let named = try ComposeOutline(ComposeFile(name: id, bytes: Array(compose.utf8)), dotEnv: []).variables.map(
+            \.name)
+        if let unknown = choices.values?.keys.filter({ !settings.names.contains($0) && !named.contains($0) }).min() {
+            throw CommandFailure("\(id) has no variable \(unknown): `swarmctl app show \(id)` lists them")
+        }
+    }
+
+    /// The start of an installed compose file, by which a later installation knows it.
+    static func heading(of id: String) -> String { "# The template \(id) of " }
+
+    static func envFile(_ values: [String: String]) -> String {
+        var project = KeptProject(folder: "")
+        project.values = values
+        return project.environmentFile
+    }
+
+    static func project(_ compose: String, _ files: [String: String]) -> KeptProject {
+        var project = KeptProject(text: compose, hidden: [:])
+        for (path, text) in files { project.files[project.path(of: path)] = Array(text.utf8) }
+        return project
+    }
+
+    /// Refuses choices that are missing, or would have no effect.
+    package func checkChoices() throws {
+        if needsHost, choices.host == nil { throw CommandFailure("\(id) needs a host name: add --host NAME") }
+        if !needsHost, choices.host != nil { throw CommandFailure("\(id) uses no host name: leave out --host") }
+        if hosts.isEmpty, choices.protects == true { throw CommandFailure("\(id) has no address to protect") }
+    }
+
+    package var hostAccess: [String] { HostAccess.of(plan, hosts: hosts) }
+
+    package var doorLogin: [String] {
+        let text =
+            "The front door asks for the user admin and the password \(doorPassword). Note it: only its hash is kept"
+        return choices.protects == true ? [text] : []
+    }
+
+    /// The plan for people, without the access to the machine.
+    package var lines: [String] {
+        let settings = variables.keys.map { "\($0) (stored)" } + values.merging(domains) { $1 }.map { "\($0)=\($1)" }
+        let spelledOut = plan.services.flatMap(\.spec.task.container.environment).compactMap { line in
+            line.wholeMatch(of: /(?i)(\w*(?:PASSWORD|PASS|PASSWD|PWD|SECRET))=(?!(?:true|false|yes|no|0|1)$).+/)
+                .flatMap { variables.values.contains { line.contains($0) } ? nil : String($0.1) }
+        }
+        return title + plan.lines + Self.section("Variables", settings.sorted())
+            + Self.section(
+                "Passwords that the template spells out, so that everybody knows them", Set(spelledOut).sorted())
+            + Self.section("Notes", WarningSummary.lines(plan.warnings))
+    }
+
+    static func section(_ title: String, _ lines: [String]) -> [String] {
+        lines.isEmpty ? [] : [title + ":"] + lines.map { "  " + $0 }
+    }
+
+    /// Whether a removed installation has left data, to which only its own passwords fit.
+    ///
+    /// - Throws: ``CommandFailure`` if the name, or anything that it has left, belongs to another stack.
+    package func hasLeftData(_ engine: EngineClient) async throws -> Bool {
+        let stack = try await KeptStack(name, engine)
+        guard !stack.hasServices else {
+            throw CommandFailure(
+                "stack \(name) exists: change it with `swarmctl stack edit \(name)`, or choose another --name")
+        }
+        let isSame = stack.project.composeFiles.first?.bytes.starts(with: Self.heading(of: id).utf8) == true
+        let mounts = (plan.services + (isSame ? try await stack.plan(engine).plan.services : [])).flatMap(
+            \.spec.task.container.mounts)
+        let own = mounts.compactMap(\.folderName).filter { $0.hasPrefix(name + "_") }
+        let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
+            .filter { own.contains($0) || $0.hasPrefix(name + VolumeName.folderInfix) }
+        if isSame { return !volumes.isEmpty || !hostAccess.isEmpty }
+        if volumes.isEmpty, stack.exportNotes != nil, !stack.view.Withheld, stack.storedValues.isEmpty { return false }
+        let remedy =
+            volumes.isEmpty ? "stack env rm --all \(name)" : "volume rm " + Set(volumes).sorted().joined(separator: " ")
+        throw CommandFailure(
+            "an earlier stack \(name) has left \(volumes.isEmpty ? "files or variables" : "data") that new passwords "
+                + "would not fit: choose another --name, or delete that with `swarmctl \(remedy)`")
+    }
+}
+
+extension StackPlan {
+    var addresses: [String] {
+        services.flatMap(\.spec.httpRoutes).flatMap { route in
+            route.hosts.map { "\($0.isPrivate ? "http" : "https")://\($0)\(route.path)" }
+        }
+    }
+
+    var lines: [String] {
+        let ports = services.filter { !$0.spec.ports.isEmpty }.map { service in
+            "\(service.key): " + service.spec.ports.map { "\($0.publishedPort)/\($0.protocol)" }.joined(separator: " ")
+        }
+        return Application.section("Images", services.map { "\($0.key): \($0.spec.task.container.image)" })
+            + Application.section("Addresses", addresses) + Application.section("Published ports", ports)
+    }
+}
