@@ -1,6 +1,7 @@
 import AccessSchema
 import Applications
 import DockerSchema
+import NIOHTTP1
 import SwarmClient
 
 /// The requests of the page's gallery of applications, below `/apps`. None names a catalogue, because the dashboard
