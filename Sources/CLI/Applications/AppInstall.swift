@@ -35,6 +35,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     @Flag(help: "Only show the plan") var dryRun = false
     @Option(help: ArgumentHelp("Only write a project for `stack deploy` to this folder", valueName: "folder"))
     var to: String?
+    @Option(help: "When to ask the registry which image a tag means") var resolveImage = ImageResolution.changed
     @OptionGroup var wait: WaitOptions
     @OptionGroup(title: "Registry") var registry: RegistryAuthOptions
 
@@ -61,11 +62,9 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             try app.checkChoices()
             (stack.project, stack.storedValues) = (Application.project(app.compose, app.files), app.variables)
         }
-        let (waiting, account) = (try wait.value(), registry.choice)
-        func deployment(_ stack: KeptStack) async throws -> KeptDeployment {
-            try await KeptDeployment(stack, engine) { ($0.wait, $0.registry) = (waiting, account) }
-        }
-        var kept = try await deployment(stack)
+        var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
+        (policy.wait, policy.registry) = (try wait.value(), registry.choice)
+        var kept = try await KeptDeployment(stack, engine) { $0 = policy }
         let plan = kept.deployment.plan
         let hosts = resumes ? Set(plan.services.flatMap(\.spec.httpClaims).map(\.host.description)) : app.hosts
         let access = HostAccess.of(plan, hosts: hosts, try await kept.deployment.findingsForDeployers())
@@ -88,7 +87,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             _ = try await engine.storeVariables(ofStack: app.name, setting: app.variables, removing: leftovers)
             var current = try await KeptStack(app.name, engine)
             current.project = stack.project
-            kept = try await deployment(current)
+            kept = try await KeptDeployment(current, engine) { $0 = policy }
             app.doorLogin.forEach(Console.row)
         }
         do { try await kept.deployment.runInterruptibly { await kept.run() } } catch {

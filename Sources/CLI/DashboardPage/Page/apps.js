@@ -1,2 +1,60 @@
-// The gallery of applications.
+// The gallery of applications. A catalogue's texts are a stranger's, and its logos are not shown.
+/* global box, command, commandLine, deploysAny, element, heading, link, openEditor, plainInput, post, put */
+/* exported appsView */
 "use strict";
+// The first request fetches the catalogue.
+const catalogueSeconds = 600;
+
+function appsView(closed, id) {
+  if (!deploysAny()) return {parts: [heading("Not allowed"), element("p", {}, "This page is for those who may deploy.")]};
+  const state = element("p", {role: "status"}, "Reading the catalogue…");
+  const tell = (text, mood = "faint") => { put(state, text); state.className = mood; };
+  const request = async wish =>
+    (await post("apps", wish, AbortSignal.any([closed, AbortSignal.timeout(catalogueSeconds * 1000)]), catalogueSeconds)).json();
+  const fail = error => tell(error.message, "bad");
+  if (id) return {parts: [heading(id, link("All apps", "#/apps")), applicationForm(id, request, state, tell, fail)]};
+
+  const search = plainInput({type: "search", placeholder: "Search", ariaLabel: "Search"}), gallery = box("gallery");
+  request({}).then(({origin, warning, entries}) => {
+    search.oninput = () => {
+      const words = search.value.toLowerCase().split(/\s+/);
+      const found = entries.filter(app => words.every(word => [app.id, app.name, app.description, app.tags].join(" ").toLowerCase().includes(word)));
+      gallery.replaceChildren(...found.map(app => element("div", {className: "card"},
+        element("h2", {}, link(app.name || app.id, `#/apps/${app.id}`)), element("p", {className: "faint"}, app.description ?? ""))));
+      tell(warning ?? `${found.length} of ${entries.length} templates, written by other people: ${origin}`, warning && "busy");
+    };
+    search.oninput();
+  }).catch(fail);
+  return {parts: [heading("Apps", search), state, gallery]};
+}
+
+function applicationForm(id, request, state, tell, fail) {
+  const stack = plainInput({name: "stack", required: true}), host = plainInput({name: "host", placeholder: "app.example.com"});
+  const protects = element("input", {name: "protect", type: "checkbox"}), plan = element("pre", {className: "output", tabIndex: 0});
+  const access = box(""), line = commandLine(), next = element("button", {className: "primary", disabled: true}, "Open in the editor");
+  const address = box("", element("label", {}, "Host name", host), element("label", {className: "tick"}, protects,
+    "Let the front door ask for a password. Many applications belong to their first visitor."));
+  const form = element("form", {className: "app"}, plan, box("", element("label", {}, "Stack", stack), address, access, box("controls", next), state, line));
+  const choices = () => ({stack: stack.value || undefined, host: host.value.trim() || undefined, protects: protects.checked});
+  let asked = [];
+  async function look() {
+    const offer = await request({id, choices: choices()});
+    put(plan, offer.lines.join("\n"));
+    [stack.value, address.hidden, host.required, next.disabled] = [stack.value || offer.name, !offer.needsHost, offer.needsHost, false];
+    if (String(asked) !== String(offer.hostAccess)) {
+      access.replaceChildren(...offer.hostAccess.map(text => element("label", {className: "tick bad"},
+        element("input", {type: "checkbox", required: true}), `I allow this access to the machine, which may amount to root: ${text}`)));
+    }
+    asked = offer.hostAccess;
+    put(line, command("app", "install", id, "--name", stack.value, ...host.value ? ["--host", host.value] : [],
+      ...protects.checked ? ["--protect"] : [], ...asked.length ? ["--allow-host-access"] : []));
+    tell("");
+  }
+  stack.onchange = host.onchange = protects.onchange = () => look().catch(fail);
+  form.onsubmit = event => {
+    event.preventDefault();
+    request({id, choices: choices(), accepted: asked}).then(offer => openEditor({...offer, notes: offer.lines, isTemplate: true}), fail);
+  };
+  look().catch(fail);
+  return form;
+}
