@@ -1,7 +1,13 @@
+import ClusterModel
+import Crypto
+import FoundationEssentials
 import LinuxSystem
 import NIOSSL
+import Primitives
 import SwarmClient
+import SwiftASN1
 import Synchronization
+import X509
 
 /// The dashboard's TLS certificate. It is reloaded from its files, so that a renewal needs no restart.
 final class DashboardCertificate: Sendable {
@@ -25,7 +31,44 @@ final class DashboardCertificate: Sendable {
         state = Mutex(State(files: files, context: try DashboardCertificate.context(files, certificate, key)))
     }
 
+    /// Has no files to follow.
+    init(_ served: ServedDashboard) throws {
+        (certificate, key) = ("the stored certificate", "the stored key")
+        let files = [served.certificate, served.key].map { Array($0.utf8) }
+        state = Mutex(State(files: files, context: try DashboardCertificate.context(files, certificate, key)))
+    }
+
     var context: NIOSSLContext { state.withLock { $0.context } }
+    /// The chain and the key, in PEM. The chain's file may hold the key too.
+    var texts: (certificate: String, key: String) {
+        get throws {
+            let files = state.withLock { $0.files.map { String(decoding: $0, as: UTF8.self) } }
+            let chain = try PEMDocument.parseMultiple(pemString: files[0]).filter { $0.discriminator == "CERTIFICATE" }
+            return (chain.map(\.pemString).joined(separator: "\n"), files[1])
+        }
+    }
+
+    /// A new certificate and its key, in PEM.
+    static func selfSigned(host: String?) throws -> (certificate: String, key: String) {
+        let secret = P256.Signing.PrivateKey()
+        let key = Certificate.PrivateKey(secret)
+        let name = try DistinguishedName { CommonName("Swarm dashboard") }
+        let day = 24.0 * 3600
+        let certificate = try Certificate(
+            version: .v3, serialNumber: .init(), publicKey: key.publicKey, notValidBefore: Date() - day,
+            notValidAfter: Date() + day * DashboardLimits.selfSignedDays, issuer: name, subject: name,
+            extensions: try Certificate.Extensions {
+                Critical(BasicConstraints.notCertificateAuthority)
+                SubjectAlternativeNames([.dnsName(host ?? "localhost")])
+                try ExtendedKeyUsage([.serverAuth])
+            }, issuerPrivateKey: key)
+        return (try certificate.serializeAsPEM().pemString, secret.pemRepresentation)
+    }
+
+    /// SHA-256, as browsers show it.
+    static func fingerprint(of pem: String) throws -> String {
+        Hexadecimal.text(of: Array(SHA256.hash(data: try PEMDocument(pemString: pem).derBytes)))
+    }
 
     /// Reloads the files periodically until the task is cancelled.
     func follow() async {

@@ -1,29 +1,45 @@
 package import ArgumentParser
 import DockerSchema
 import StackClient
-package import SwarmClient
-package import SwarmCommands
+import SwarmClient
+import SwarmCommands
 
-package struct DashboardCommand: ClusterCommand {
+package struct DashboardCommand: AsyncParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "dashboard", abstract: "Show and manage the cluster in a browser",
         discussion: """
-            Prints a link that works once, in one browser. The dashboard is available until you end this command.
+            EXAMPLES
+              swarmctl dashboard enable --host swarm.example.com   # for good
+              swarmctl dashboard enable                            # the same at port 8443
+              swarmctl dashboard                                   # until you end it
+              swarmctl dashboard --listen 127.0.0.1:8000
+            """,
+        subcommands: [DashboardOpen.self, DashboardEnable.self, DashboardDisable.self, DashboardServe.self],
+        defaultSubcommand: DashboardOpen.self)
 
-            With --password-file, people log in instead, in any number of browsers: with the password, or as themselves with a \
-            ticket from `swarmctl user ticket`. The systemd service swarm-dashboard runs it like this, with the options in /etc/swarm/dashboard.conf.
+    package init() {}
+}
+
+struct DashboardOpen: ClusterCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "open", abstract: "Serve the dashboard until you end this command",
+        discussion: """
+            Prints a link that works once, in one browser. It needs neither a user nor the front door.
+
+            With --password-file, people log in instead, in any number of browsers: with that password, or as themselves. \
+            The systemd service swarm-dashboard runs it like this, with the options in /etc/swarm/dashboard.conf.
 
             EXAMPLES
               swarmctl dashboard
               # from another machine:
               ssh -t -L 8000:127.0.0.1:8000 root@manager \\
                 swarmctl dashboard --listen 127.0.0.1:8000
-              # for good, at https://manager:8443:
+              # at https://manager:8443:
               swarmctl dashboard --listen 0.0.0.0:8443 --host-name manager \\
                 --password-file password --tls-cert cert.pem --tls-key key.pem
             """)
 
-    @OptionGroup package var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
     @Option(help: "Address to listen on: ADDRESS:PORT, where port 0 means a free one") var listen = "127.0.0.1:0"
     @Option(
         help: ArgumentHelp("Let people log in with the password in this file, in place of a link", valueName: "file"))
@@ -33,16 +49,9 @@ package struct DashboardCommand: ClusterCommand {
         help: ArgumentHelp(
             "What browsers may call the dashboard, beside IP addresses and localhost; repeatable", valueName: "name"))
     var hostNames: [String] = []
-    @Option(
-        name: .customLong("tls-cert"),
-        help: ArgumentHelp("Certificate that browsers are shown, with its chain (PEM)", valueName: "file"))
-    var certificate: String?
-    @Option(name: .customLong("tls-key"), help: ArgumentHelp("Key of that certificate (PEM)", valueName: "file"))
-    var key: String?
+    @OptionGroup var tls: DashboardTLSOptions
 
-    package init() {}
-
-    package func run(_ engine: EngineClient) async throws {
+    func run(_ engine: EngineClient) async throws {
         guard let place = DashboardAddress(listen) else {
             throw CommandFailure("--listen \"\(listen)\" is not ADDRESS:PORT")
         }
@@ -51,7 +60,7 @@ package struct DashboardCommand: ClusterCommand {
                 "--host-name \"\(name)\" is not a name as browsers send it: letters, digits, dots and dashes, without https:// "
                     + "and port")
         }
-        let security = try readCertificate()
+        let security = try tls.read()
         if !place.isLocal, security == nil {
             guard passwordFile == nil else {
                 throw CommandFailure(
@@ -83,8 +92,17 @@ package struct DashboardCommand: ClusterCommand {
                 "\(security == nil ? "http" : "https")://\(PublishedPortText.host(host)):\(port)\(server.link)")
         }
     }
+}
 
-    private func readCertificate() throws -> DashboardCertificate? {
+struct DashboardTLSOptions: ParsableArguments {
+    @Option(
+        name: .customLong("tls-cert"),
+        help: ArgumentHelp("Certificate that browsers are shown, with its chain (PEM)", valueName: "file"))
+    var certificate: String?
+    @Option(name: .customLong("tls-key"), help: ArgumentHelp("Key of that certificate (PEM)", valueName: "file"))
+    var key: String?
+
+    func read() throws -> DashboardCertificate? {
         switch (certificate, key) {
         case (let certificate?, let key?): return try DashboardCertificate(certificate: certificate, key: key)
         case (nil, nil): return nil

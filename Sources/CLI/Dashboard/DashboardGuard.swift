@@ -1,3 +1,4 @@
+import ClusterModel
 import FoundationEssentials
 import Primitives
 import SwarmClient
@@ -28,6 +29,8 @@ struct DashboardCaller: Hashable {
     var wish = Wish.cluster
     /// The client's IP address.
     var address = ""
+    /// The header ``ServedDashboard/proofHeader`` of a request that came by HTTPS.
+    var proof: String?
 }
 
 /// Access control for the dashboard, which may have the full power of the API. Times are relative to an arbitrary
@@ -56,13 +59,18 @@ struct DashboardGuard {
     private enum Door {
         /// The token is valid until its first use. From then on, that browser presents the session.
         case link(token: String?, session: String)
-        case password(DashboardPassword)
+        /// People log in as themselves, or with the shared password if there is one.
+        case password(DashboardPassword?)
     }
 
     /// The cookie's name. It is unique per dashboard, because browsers share cookies between all ports of a host.
     private let cookie: String
     private let hostNames: [String]
-    /// Whether the dashboard itself terminates TLS.
+    /// Another name gains nothing where every page needs TLS and a login: the browser has no cookie for it.
+    private var admitsAnyName = false
+    /// Set behind the front door, which adds it to each request.
+    private var proof: DashboardPassword?
+    /// Whether the dashboard itself, or the front door, terminates TLS.
     private let isSecure: Bool
     private var door: Door
     private var sessions = DashboardSessions()
@@ -81,16 +89,29 @@ struct DashboardGuard {
     }
 
     /// Admits any browser that logs in with the password.
-    init(name: String, password: DashboardPassword, hostNames: [String] = [], isSecure: Bool = false) {
+    init(name: String, password: DashboardPassword?, hostNames: [String] = [], isSecure: Bool = false) {
         cookie = "swarm-" + name
         door = .password(password)
         self.hostNames = hostNames.map { $0.lowercased() }
         self.isSecure = isSecure
     }
 
+    /// Admits only people who log in as themselves.
+    init(_ served: ServedDashboard) throws {
+        self.init(
+            name: served.host.isEmpty ? "\(served.port)" : "door", password: nil, hostNames: [served.host],
+            isSecure: true)
+        admitsAnyName = served.host.isEmpty
+        if !served.host.isEmpty { proof = try DashboardPassword(served.proof) }
+    }
+
     var hasLogin: Bool { if case .password = door { true } else { false } }
+    var hasSharedPassword: Bool { if case .password(_?) = door { true } else { false } }
 
     mutating func judge(_ caller: DashboardCaller, at now: Duration = .zero) -> Verdict {
+        guard proof?.isSame(as: caller.proof ?? "") ?? true else {
+            return .refused("the dashboard answers only by HTTPS, through the front door")
+        }
         guard let host = caller.host, let name = DashboardGuard.name(in: host), isOwn(name) else {
             return .refused(
                 "use an IP address or localhost in the URL, or a name that `swarmctl dashboard --host-name` allows: "
@@ -107,7 +128,7 @@ struct DashboardGuard {
                     + "port, and `swarmctl dashboard --host-name` must allow the name or address in it")
         }
         switch door {
-        case .password: return caller.wish == .login || isIn(caller, at: now) ? .admitted : .isOut
+        case .password: return caller.wish == .login || use(caller, at: now) ? .admitted : .isOut
         case .link(let token?, let session) where !caller.isChange && caller.token == token:
             door = .link(token: nil, session: session)
             return .enters(cookie: text(ofCookie: session, for: caller))
@@ -122,6 +143,13 @@ struct DashboardGuard {
     /// Whether the caller has a valid session.
     func isIn(_ caller: DashboardCaller, at now: Duration) -> Bool { session(of: caller, at: now) != nil }
 
+    /// Like ``isIn(_:at:)``, and restarts the session's idle timeout.
+    mutating func use(_ caller: DashboardCaller, at now: Duration) -> Bool {
+        guard let entry = session(of: caller, at: now) else { return false }
+        sessions.noteUse(of: entry.session, at: now)
+        return true
+    }
+
     func session(of caller: DashboardCaller, at now: Duration) -> DashboardSessions.Entry? {
         guard case .link(nil, let session) = door else {
             return shown(by: caller).compactMap { sessions.entry($0, at: now) }.first
@@ -133,7 +161,7 @@ struct DashboardGuard {
     mutating func logIn(
         _ given: String, _ caller: DashboardCaller, session: String, at now: Duration
     ) -> Login {
-        guard case .password(let password) = door else { return .isWrong }
+        guard case .password(let password?) = door else { return .isWrong }
         let client = LoginRateLimiter.client(at: caller.address)
         if let wait = pace.wait(of: client, at: now) { return .wait(seconds: wait) }
         guard password.isSame(as: given) else {
@@ -150,19 +178,20 @@ struct DashboardGuard {
     /// - Returns: the refusal; nil if it is asked.
     mutating func refusal(ofTicketFrom caller: DashboardCaller, at now: Duration) -> Login? {
         guard hasLogin else { return .isWrong }
-        // The daemon limits each user's sessions, and counts expired ones until they are closed.
-        sessions.closeEnded(at: now)
         return pace.wait(of: LoginRateLimiter.client(at: caller.address), at: now).map { .wait(seconds: $0) }
     }
+
+    /// The daemon limits each user's sessions, and counts expired ones until they are closed.
+    mutating func closeEndedSessions(at now: Duration) { sessions.closeEnded(at: now) }
 
     mutating func noteWrongTicket(from caller: DashboardCaller, at now: Duration) {
         pace.noteWrong(LoginRateLimiter.client(at: caller.address), at: now)
     }
 
-    /// Logs in a user whose ticket the daemon has accepted.
+    /// Logs in a user whose proof the daemon has accepted.
     mutating func logIn(at seat: DashboardSeat, _ caller: DashboardCaller, session: String, at now: Duration) -> Login {
         logOut(caller)
-        sessions.open(session, seat: seat, at: now)
+        sessions.open(session, seat: seat, endsWhenIdle: seat.session?.browser != nil, at: now)
         return .enters(cookie: text(ofCookie: session, for: caller))
     }
 
@@ -173,12 +202,26 @@ struct DashboardGuard {
     /// The prefix keeps pages without TLS from setting the cookie (RFC 6265bis §4.1.3).
     private static let securePrefix = "__Host-"
 
-    private func shown(by caller: DashboardCaller) -> [String] {
-        [cookie, DashboardGuard.securePrefix + cookie].compactMap { caller.cookies[$0] }
+    private static let knownSuffix = "-known"
+
+    /// The token with which the daemon recognizes a browser that has logged in before.
+    func knownBrowser(of caller: DashboardCaller) -> String? { shown(by: caller, suffix: Self.knownSuffix).last }
+
+    func cookie(ofKnownBrowser token: String, for caller: DashboardCaller) -> String {
+        text(ofCookie: token, suffix: Self.knownSuffix, for: caller)
+            + "; Max-Age=\(DashboardLimits.knownBrowserSeconds)"
     }
 
-    private func text(ofCookie session: String, for caller: DashboardCaller) -> String {
-        let text = "\(cookie)=\(session); HttpOnly; SameSite=Strict; Path=/"
+    /// Removes the session's cookie from the browser.
+    func expiredCookie(for caller: DashboardCaller) -> String { text(ofCookie: "", for: caller) + "; Max-Age=0" }
+
+    /// With TLS, a cookie without the prefix does not count: a sibling domain may have set it.
+    private func shown(by caller: DashboardCaller, suffix: String = "") -> [String] {
+        ((isSecure ? [] : [""]) + [Self.securePrefix]).compactMap { caller.cookies[$0 + cookie + suffix] }
+    }
+
+    private func text(ofCookie value: String, suffix: String = "", for caller: DashboardCaller) -> String {
+        let text = "\(cookie)\(suffix)=\(value); HttpOnly; SameSite=Strict; Path=/"
         let isSecure = isSecure || caller.origin?.hasPrefix("https://") == true
         return isSecure ? DashboardGuard.securePrefix + text + "; Secure" : text
     }
@@ -187,7 +230,7 @@ struct DashboardGuard {
 
     /// Whether the name needs no DNS lookup, or is one that the operator allowed.
     private func isOwn(_ name: String) -> Bool {
-        name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
+        admitsAnyName || name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
     }
 
     /// Whether the request comes from the dashboard's own page.

@@ -59,22 +59,33 @@ struct DashboardSessions {
         var end: Duration
         /// Nil after a login with the password.
         var seat: DashboardSeat?
+        /// The time of the latest request; nil if the session has no idle timeout.
+        var usedAt: Duration?
 
-        func isOver(at now: Duration) -> Bool { end <= now || seat?.hasEnded == true }
+        func isOver(at now: Duration) -> Bool {
+            end <= now || now - (usedAt ?? now) >= .seconds(DashboardLimits.idleSeconds) || seat?.hasEnded == true
+        }
     }
 
     /// The oldest first.
     private var entries: [Entry] = []
 
     /// If there is no room, the oldest session of the identity that has the most ends.
-    mutating func open(_ session: String, seat: DashboardSeat? = nil, at now: Duration) {
+    mutating func open(_ session: String, seat: DashboardSeat? = nil, endsWhenIdle: Bool = false, at now: Duration) {
         closeEnded(at: now)
         if entries.count >= DashboardLimits.sessions {
             let counts = Dictionary(entries.map { ($0.seat?.session?.user, 1) }, uniquingKeysWith: +)
             let most = counts.values.max()
             entries.remove(at: entries.firstIndex { counts[$0.seat?.session?.user] == most } ?? 0)
         }
-        entries.append(Entry(session: session, end: now + .seconds(DashboardLimits.sessionSeconds), seat: seat))
+        let end = now + .seconds(DashboardLimits.sessionSeconds)
+        entries.append(Entry(session: session, end: end, seat: seat, usedAt: endsWhenIdle ? now : nil))
+    }
+
+    mutating func noteUse(of session: String, at now: Duration) {
+        for index in entries.indices where entries[index].session == session && entries[index].usedAt != nil {
+            entries[index].usedAt = now
+        }
     }
 
     func entry(_ session: String, at now: Duration) -> Entry? {

@@ -26,10 +26,25 @@ enum DashboardRoute: Hashable {
     case change(DashboardChange)
     case people(DashboardPeople), setup(DashboardSetup), editor(DashboardEditor), apps(DashboardApps)
     case logIn(password: String), redeem(ticket: String), logOut
+    case logInAs(name: String, password: String, code: String?)
+    /// The user of a one-time link, and the choice of a password with it.
+    case greet(link: String), welcome(link: String, password: String)
+    /// Which logins the page offers.
+    case logins
 
     private struct Login: Codable {
         var password: String?
         var ticket: String?
+        var name: String?
+        var code: String?
+        var link: String?
+
+        var route: DashboardRoute? {
+            if let ticket { return .redeem(ticket: ticket) }
+            if let link { return password.map { .welcome(link: link, password: $0) } ?? .greet(link: link) }
+            guard let password else { return nil }
+            return name.map { .logInAs(name: $0, password: password, code: code) } ?? .logIn(password: password)
+        }
     }
 
     private struct StackWish: Codable {
@@ -71,6 +86,7 @@ enum DashboardRoute: Hashable {
     private static func reading(_ words: [String], _ query: DashboardQuery) -> DashboardRoute? {
         switch (words.count, words[0], words[words.count - 1]) {
         case (1, "cluster", _): return .cluster
+        case (1, "login", _): return .logins
         case (1, "tasks", _): return .tasks
         case (1, "events", _): return .events(since: query["since"])
         case (1, "curves", _):
@@ -103,10 +119,7 @@ enum DashboardRoute: Hashable {
 
     private static func posting(_ words: [String], _ body: [UInt8]) -> DashboardRoute? {
         switch words {
-        case ["login"]:
-            (try? DockerJSON.decode(Login.self, from: body)).flatMap { login in
-                login.ticket.map { .redeem(ticket: $0) } ?? login.password.map { .logIn(password: $0) }
-            }
+        case ["login"]: (try? DockerJSON.decode(Login.self, from: body))?.route
         case ["logout"]: .logOut
         case ["backups"]: (try? DockerJSON.decode(DashboardBackup.self, from: body)).map { .backUp($0) }
         case ["restore"]: (try? DockerJSON.decode(DashboardRestore.self, from: body)).map { .restore($0) }
@@ -142,7 +155,7 @@ enum DashboardRoute: Hashable {
     var wish: DashboardCaller.Wish {
         switch self {
         case .file: .file
-        case .logIn, .redeem: .login
+        case .logIn, .redeem, .logInAs, .greet, .welcome, .logins: .login
         case .shell: .shell
         default: .cluster
         }

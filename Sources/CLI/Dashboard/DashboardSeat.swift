@@ -3,6 +3,7 @@ import FoundationEssentials
 import StackClient
 import SwarmClient
 import SwarmCommands
+import Synchronization
 
 /// The API as one identity sees it. Browsers share a seat only if they have the same rights, because its backend shares
 /// answers between requests.
@@ -12,23 +13,39 @@ final class DashboardSeat: Sendable {
     /// Nil for the dashboard's own identity. The session ends with the seat.
     let session: UserSession?
 
-    init(_ engine: EngineClient, session: UserSession? = nil) {
+    /// Set for the dashboard's own identity, if a shared password gives it. It throws unless it gets that password.
+    let checkSharedPassword: (@Sendable (String) throws -> Void)?
+
+    init(_ engine: EngineClient, session: UserSession? = nil, password: DashboardPassword? = nil) {
         self.engine = engine
         look = DashboardBackend(engine)
         self.session = session
+        checkSharedPassword = password.map { DashboardSeat.check(of: $0) }
     }
 
-    /// The daemon ends a session when its user is removed, expires or gets other rights.
+    /// The daemon ends a session when its user is removed, expires, or gets other rights or another password.
     var hasEnded: Bool { session?.hasEnded == true }
 
-    /// Redeems a ticket at the daemon that `engine` talks to.
-    static func open(ticket: String, from address: String, at engine: EngineClient) async throws -> DashboardSeat {
-        guard case .socket(let path) = engine.endpoint else {
-            throw CommandFailure("tickets work only at a dashboard that runs on a manager: log in with the password")
-        }
+    /// The login socket of the daemon that this seat talks to; nil if that is on another machine.
+    var loginSocket: String? {
+        guard case .socket(let path) = engine.endpoint else { return nil }
         let folder = URL(fileURLWithPath: path).resolvingSymlinksInPath().deletingLastPathComponent().path
-        let session = try await UserSession.open(
-            .ticket(ticket), from: address, at: AccessJSON.LoginRequest.socket(besideRunFolder: folder))
-        return DashboardSeat(session.engine, session: session)
+        return AccessJSON.LoginRequest.socket(besideRunFolder: folder)
+    }
+
+    private static func check(of password: DashboardPassword) -> @Sendable (String) throws -> Void {
+        let pace = Mutex(LoginRateLimiter())
+        let start = ContinuousClock.now
+        return { given in
+            try pace.withLock { pace in
+                let now = ContinuousClock.now - start
+                if let seconds = pace.wait(of: "", at: now) {
+                    throw CommandFailure("too many wrong passwords: try again in \(seconds) s")
+                }
+                if password.isSame(as: given) { return }
+                pace.noteWrong("", at: now)
+                throw CommandFailure("wrong password")
+            }
+        }
     }
 }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DashboardPage
 import DockerSchema
 import NIOCore
@@ -13,8 +14,11 @@ import Synchronization
 
 /// The dashboard's HTTP server.
 final class DashboardServer: Sendable {
-    /// Serves the browsers that came by the link or with the password.
-    private let own: DashboardSeat
+    /// Serves the browsers that came by the link or with the shared password; nil if there is neither.
+    private let own: DashboardSeat?
+    private let loginSocket: String?
+    /// Nil if the dashboard was not enabled, but started by its user.
+    private let isBehindDoor: Bool?
     private let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let shells = DashboardShells()
@@ -25,6 +29,7 @@ final class DashboardServer: Sendable {
     /// Creates a server that is opened by a one-time link, in one browser.
     init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
         own = DashboardSeat(engine)
+        (loginSocket, isBehindDoor) = (nil, nil)
         self.certificate = certificate
         let token = DashboardGuard.secret()
         link = "/?token=\(token)"
@@ -34,18 +39,29 @@ final class DashboardServer: Sendable {
                 hostNames: hostNames, isSecure: certificate != nil))
     }
 
-    /// Creates a server at which any number of browsers log in, with the password or with a user's ticket.
+    /// Creates a server at which any number of browsers log in, with the shared password or as themselves.
     ///
     /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
     init(
         _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
         certificate: DashboardCertificate? = nil
     ) {
-        own = DashboardSeat(engine)
+        let own = DashboardSeat(engine, password: password)
+        (self.own, loginSocket, isBehindDoor) = (own, own.loginSocket, nil)
         self.certificate = certificate
         link = "/"
         access = Mutex(
             DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))
+    }
+
+    /// Creates a server without rights of its own, at which people log in as themselves.
+    init(_ served: ServedDashboard, loginSocket: String) throws {
+        own = nil
+        self.loginSocket = loginSocket
+        isBehindDoor = !served.host.isEmpty
+        certificate = served.host.isEmpty ? try DashboardCertificate(served) : nil
+        link = "/"
+        access = Mutex(try DashboardGuard(served))
     }
 
     /// Serves until the task is cancelled.
@@ -53,36 +69,51 @@ final class DashboardServer: Sendable {
     /// - Parameter onListening: called with the bound port.
     func run(_ host: String, port: Int, onListening: (Int) -> Void) async throws {
         let server: any Channel
-        do {
-            server = try await ServerBootstrap(group: NIOSingletons.posixEventLoopGroup)
-                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .childChannelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        if let context = self.certificate?.context {
-                            try channel.pipeline.syncOperations.addHandlers(
-                                DashboardRedirect(), NIOSSLServerHandler(context: context))
-                        }
-                        try channel.pipeline.syncOperations.addHandlers(
-                            ByteToMessageHandler(HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes)),
-                            DashboardConnection(bodyLimit: self.bodyLimit) { await self.answer(to: $0) })
-                    }
-                }
-                .bind(host: host, port: port).get()
-        } catch { throw CommandFailure("cannot listen on \(PublishedPortText.host(host)):\(port): \(error)") }
+        do { server = try await bootstrap.bind(host: host, port: port).get() } catch {
+            throw CommandFailure("cannot listen on \(PublishedPortText.host(host)):\(port): \(error)")
+        }
         onListening(server.localAddress?.port ?? port)
         async let _: Void? = certificate?.follow()
+        try await serve([server])
+    }
+
+    /// Serves sockets that listen already, until the task is cancelled.
+    func run(sockets: [Int32], onListening: () -> Void) async throws {
+        var servers: [any Channel] = []
+        for socket in sockets { servers.append(try await bootstrap.withBoundSocket(socket).get()) }
+        onListening()
+        try await serve(servers)
+    }
+
+    private func serve(_ servers: [any Channel]) async throws {
         try await withTaskCancellationHandler {
-            try await server.closeFuture.get()
+            for server in servers { try await server.closeFuture.get() }
         } onCancel: {
-            server.close(promise: nil)
+            for server in servers { server.close(promise: nil) }
         }
+    }
+
+    private var bootstrap: ServerBootstrap {
+        ServerBootstrap(group: NIOSingletons.posixEventLoopGroup)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .childChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    if let context = self.certificate?.context {
+                        try channel.pipeline.syncOperations.addHandlers(
+                            DashboardRedirect(), NIOSSLServerHandler(context: context))
+                    }
+                    try channel.pipeline.syncOperations.addHandlers(
+                        ByteToMessageHandler(HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes)),
+                        DashboardConnection(bodyLimit: self.bodyLimit) { await self.answer(to: $0) })
+                }
+            }
     }
 
     // MARK: Answers
 
     /// Only those who are logged in can make the dashboard hold a large request.
     func bodyLimit(of request: DashboardRequest) -> Int {
-        let caller = DashboardCaller(request, token: nil, wish: .cluster)
+        let caller = DashboardCaller(request, token: nil, wish: .cluster, isBehindDoor: isBehindDoor)
         return access.withLock { $0.isIn(caller, at: now) }
             ? DashboardLimits.draftBytes : DashboardLimits.requestBytes
     }
@@ -94,7 +125,8 @@ final class DashboardServer: Sendable {
         // `HEAD` is answered as `GET` is, and the connection leaves out the body. It does not use up the link.
         let isHead = request.head.method == .HEAD
         let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
-        let caller = DashboardCaller(request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster)
+        let caller = DashboardCaller(
+            request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster, isBehindDoor: isBehindDoor)
         switch access.withLock({ $0.judge(caller, at: now) }) {
         case .refused(let reason): return .text(reason, .forbidden)
         case .isOut: return .text("log in first", .unauthorized)
@@ -111,17 +143,28 @@ final class DashboardServer: Sendable {
             case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
             case .logIn(let password): return logIn(password, caller)
             case .redeem(let ticket): return await redeem(ticket, caller)
+            case .logins: return try .json(["hasSharedPassword": access.withLock { $0.hasSharedPassword }])
+            case .logInAs(let name, let password, let code):
+                let browser = access.withLock { $0.knownBrowser(of: caller) }
+                return try await logIn(
+                    with: .password(name: name, password: password, code: code, browser: browser), caller)
+            case .greet(let link):
+                return try .json(["name": try await UserSession.user(ofLink: link, at: try socketForLogins())])
+            case .welcome(let link, let password):
+                return try await logIn(with: .link(secret: link, password: password), caller)
             default: break
             }
             // A session that has just ended must not fall back to the dashboard's own rights.
-            guard let session = access.withLock({ $0.session(of: caller, at: now) }) else {
+            guard let session = access.withLock({ $0.session(of: caller, at: now) }), let seat = session.seat ?? own
+            else {
                 return .text("log in first", .unauthorized)
             }
-            let seat = session.seat ?? own
             var answer = try await answer(route, caller, at: seat)
             // The closure keeps the seat, so that a shell can still be ended after a logout.
-            answer.goesOn = { !seat.hasEnded && self.access.withLock { $0.isIn(caller, at: self.now) } }
+            answer.goesOn = { !seat.hasEnded && self.access.withLock { $0.use(caller, at: self.now) } }
             return answer
+        } catch let refusal as LoginRefusal {
+            return answer(refusal)
         } catch {
             let status = (error as? CommandFailure)?.dashboardStatus ?? 502
             // A 401 comes from a registry, and must not look like the dashboard's own.
@@ -136,7 +179,8 @@ final class DashboardServer: Sendable {
     ) async throws -> DashboardAnswer {
         let (engine, look) = (seat.engine, seat.look)
         switch route {
-        case .file, .logIn, .redeem: preconditionFailure("\(route.wish) needs no session")
+        case .file, .logIn, .redeem, .logInAs, .greet, .welcome, .logins:
+            preconditionFailure("\(route.wish) needs no session")
         case .cluster:
             var picture = try await look.picture()
             picture.hasLogin = access.withLock { $0.hasLogin }
@@ -186,7 +230,11 @@ final class DashboardServer: Sendable {
         case .apps(let request): return try await request.answer(at: seat)
         case .logOut:
             access.withLock { $0.logOut(caller) }
-            return .text("", .ok)
+            var answer = DashboardAnswer.text("", .ok)
+            if access.withLock({ $0.hasLogin }) {
+                answer.fields = [("Set-Cookie", access.withLock { $0.expiredCookie(for: caller) })]
+            }
+            return answer
         }
     }
 
@@ -198,14 +246,42 @@ final class DashboardServer: Sendable {
         if let refusal = access.withLock({ $0.refusal(ofTicketFrom: caller, at: now) }) {
             return answer(refusal, caller)
         }
-        let seat: DashboardSeat
-        do { seat = try await DashboardSeat.open(ticket: ticket, from: caller.address, at: own.engine) } catch {
+        do { return try await logIn(with: .ticket(ticket), caller) } catch {
             access.withLock { $0.noteWrongTicket(from: caller, at: now) }
             Console.error("no login by ticket from \(caller.address): \(CommandFailure.text(of: error))")
             return .text(CommandFailure.text(of: error), .forbidden)
         }
+    }
+
+    private func socketForLogins() throws -> String {
+        guard let loginSocket else {
+            throw CommandFailure(
+                "tickets and names work only at a dashboard that runs on a manager: log in with the password")
+        }
+        return loginSocket
+    }
+
+    /// The daemon checks the proof, and limits the guesses at passwords.
+    private func logIn(with proof: UserSession.Proof, _ caller: DashboardCaller) async throws -> DashboardAnswer {
+        access.withLock { $0.closeEndedSessions(at: now) }
+        let session = try await UserSession.open(proof, from: caller.address, at: try socketForLogins())
+        let seat = DashboardSeat(session.engine, session: session)
         let login = access.withLock { $0.logIn(at: seat, caller, session: DashboardGuard.secret(), at: now) }
-        return answer(login, caller, user: seat.session?.user)
+        var answer = answer(login, caller, user: session.user)
+        if let token = session.browser {
+            answer.fields.append(("Set-Cookie", access.withLock { $0.cookie(ofKnownBrowser: token, for: caller) }))
+        }
+        return answer
+    }
+
+    private func answer(_ refusal: LoginRefusal) -> DashboardAnswer {
+        var answer = DashboardAnswer.text(refusal.message, .forbidden)
+        switch refusal.kind {
+        case .refused: break
+        case .needsCode: answer.status = .preconditionRequired
+        case .wait(let seconds): (answer.status, answer.fields) = (.tooManyRequests, [("Retry-After", "\(seconds)")])
+        }
+        return answer
     }
 
     private func answer(_ login: DashboardGuard.Login, _ caller: DashboardCaller, user: String? = nil)
@@ -244,7 +320,7 @@ extension DashboardAnswer {
 }
 
 extension DashboardCaller {
-    fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish) {
+    fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish, isBehindDoor: Bool?) {
         let head = request.head
         isChange = wish == .shell || head.method != .GET && head.method != .HEAD
         let hosts = head.headers["host"]
@@ -258,8 +334,10 @@ extension DashboardCaller {
         self.token = token
         self.wish = wish
         address = request.address
-        // A reverse proxy on this machine appends the address of its own client last.
-        if DashboardAddress.isLocal(address), let client = head.headers[canonicalForm: "x-forwarded-for"].last,
+        if head.headers["x-forwarded-proto"] == ["https"] { proof = head.headers[ServedDashboard.proofHeader].last }
+        // The front door, or a reverse proxy on this machine, appends the address of its own client last.
+        if isBehindDoor ?? DashboardAddress.isLocal(address),
+            let client = head.headers[canonicalForm: "x-forwarded-for"].last,
             AddressText.isValid(String(client))
         {
             address = String(client)

@@ -21,6 +21,15 @@ enum DashboardLimits {
     /// Concurrent sessions. A new one evicts the oldest.
     static let sessions = 100
     static let sessionSeconds: Int64 = 24 * 3600
+    /// A login with a personal password ends after this time without a request. A visible page keeps asking.
+    static let idleSeconds: Int64 = 3600
+    /// Lifetime of the cookie that marks a browser as known.
+    static let knownBrowserSeconds = 365 * 24 * 3600
+    /// Timeout for a manager to serve a dashboard that was just enabled.
+    static let enableSeconds = 30
+    static let enablePollMilliseconds = 200
+    /// Validity of a self-signed certificate, which begins a day early for browsers with a wrong clock.
+    static let selfSignedDays = 3650.0
     /// Shells that are open at once, in all browsers together.
     static let shells = 32
     /// Timeout for starting a shell, and the size of its output before it reports its process ID.

@@ -84,6 +84,7 @@ public struct Swarmctl: AsyncParsableCommand {
         rest = rest.dropFirst(command.count)
         if let fault = CommandNames.fault(of: rest.first, behind: command, type) { throw ValidationError(fault) }
         if type is StackAllow.Type || type is AppInstall.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
+        if type is DashboardEnable.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
         let mayDiffer = rest.first?.hasPrefix("-") == true || rest.contains(where: OptionSpelling.hasTruth)
         guard mayDiffer, let type = type?.configuration.defaultSubcommand ?? type,
             type.configuration.subcommands.isEmpty

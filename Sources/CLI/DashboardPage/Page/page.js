@@ -80,6 +80,7 @@ function fail(error) {
 }
 
 async function look() {
+  if (welcomeSecret()) return;
   if (isLooking) { isStale = true; return; }
   [isLooking, isStale] = [true, false];
   const start = Date.now();
@@ -93,6 +94,7 @@ async function look() {
     get("view").hidden = get("pages").hidden = false;
     get("login").hidden = get("redeem").hidden = true;
     get("leave").hidden = !cluster.hasLogin;
+    get("account").hidden = !cluster.hasLogin || !cluster.caller.IsUser;
     get("pages").querySelector("[href='#/logs']").hidden = !deploysAny();
     put(get("caller"), cluster.caller.IsUser ? `${cluster.caller.Name}\n${roleText(cluster.caller)}` : "");
     await show();
@@ -109,32 +111,9 @@ function lookSoon() {
   nextLook ??= setTimeout(() => { nextLook = null; look(); }, Math.max(0, restsUntil - Date.now()));
 }
 
-// Reloads when the login has expired, to clear the cluster's data from the page.
-function askPassword() {
-  if (view?.hasDraft?.()) return summarize("The login has ended. Log in in another tab, or copy your text and reload.", "old");
-  if (cluster) return location.reload();
-  if (!get("login").hidden) return;
-  summarize("", "");
-  get("login").hidden = get("redeem").hidden = false;
-  get("login").password.focus();
-}
-
-for (const [form, proof] of [["login", "password"], ["redeem", "ticket"]]) get(form).onsubmit = async event => {
-  event.preventDefault();
-  const input = event.target[proof];
-  try {
-    await post("login", {[proof]: input.value});
-    input.value = "";
-    put(get(`${form}-problem`), "");
-    look();
-  } catch (error) {
-    put(get(`${form}-problem`), error.message);
-    input.select();
-  }
-};
-get("leave").onclick = () => ask("logout", {method: "POST"}).then(() => location.reload(), error => say(error.message));
 get("notice-close").onclick = () => say("");
 window.onhashchange = () => {
+  if (welcomeSecret() || !get("welcome").hidden) return location.reload();
   if (view?.hasDraft?.() && !confirm("Leave without deploying? Your text is lost.")) return history.replaceState(null, "", view.hash);
   for (const node of document.querySelectorAll("dialog")) node.close();
   if (get("notice").className !== "bad") say("");
@@ -143,5 +122,5 @@ window.onhashchange = () => {
 window.onbeforeunload = event => { if (view?.hasDraft?.()) event.preventDefault(); };
 document.addEventListener("visibilitychange", () => { if (!document.hidden) look(); });
 setInterval(() => { if (!document.hidden && !isLooking) lookSoon(); }, lookMilliseconds);
-look();
+if (welcomeSecret()) greet(); else look();
 follow("events", {since: new Date(Date.now() - pastMilliseconds).toISOString()}, new AbortController().signal, showEvents);

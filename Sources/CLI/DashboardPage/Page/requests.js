@@ -19,7 +19,7 @@ async function ask(path, options = {}, seconds = answerSeconds) {
   });
   if (!answer.ok) {
     const text = (await answer.text()).trim() || answer.statusText;
-    throw Object.assign(new Error(text), {isOut: answer.status === 401});
+    throw Object.assign(new Error(text), {isOut: answer.status === 401, status: answer.status});
   }
   return answer;
 }

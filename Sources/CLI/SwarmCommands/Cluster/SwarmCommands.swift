@@ -23,6 +23,8 @@ struct InitCommand: EngineCommand {
               swarmctl init --context prod --advertise-addr eth1 admin@a admin@b admin@c
             """)
 
+    static let dashboardHint = "To manage the cluster in a browser, run 'swarmctl dashboard enable'."
+
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Machines to install: [USER@]HOST[:PORT]") var machines: [String] = []
     @Option(
@@ -105,6 +107,7 @@ struct InitCommand: EngineCommand {
         }
         try await protections.confirm(engine)
         await check.run(engine, hasPeers: false)
+        Console.error(InitCommand.dashboardHint)
         if let hint = await engine.hintOnComposeProjects() { Console.error(hint) }
     }
 }

@@ -1,10 +1,8 @@
 import DockerSchema
+import StackClient
 package import SwarmClient
 
 extension EngineClient {
-    /// Where browsers find the dashboard, without a path; nil if that is unknown.
-    package func dashboardURL() async throws -> String? {
-        let address = try await get(["info"], as: Docker.Info.self).Swarm.NodeAddr
-        return address.isEmpty ? nil : "https://\(PublishedPortText.host(address)):8443"
-    }
+    /// Where browsers find the dashboard, without a path; nil unless it is enabled.
+    package func dashboardURL() async throws -> String? { try await doorReport().status.Settings.Dashboard?.URL }
 }
