@@ -100,6 +100,7 @@ struct InitCommand: EngineCommand {
         Console.line("Swarm initialized: current node (\(id)) is now a manager.\n")
         try await TokenCommand.printJoinLine(engine, role: .worker)
         Console.line("To add a manager to this swarm, run 'swarmctl token manager' and follow the instructions.")
+        Console.line(InitCommand.dashboardHint)
         if autolock {
             let key = try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey
             Console.line("")
@@ -107,7 +108,6 @@ struct InitCommand: EngineCommand {
         }
         try await protections.confirm(engine)
         await check.run(engine, hasPeers: false)
-        Console.error(InitCommand.dashboardHint)
         if let hint = await engine.hintOnComposeProjects() { Console.error(hint) }
     }
 }

@@ -119,6 +119,7 @@ extension InitCommand {
         }
         try store.choose(name)
         Console.line("The cluster is ready, and \"\(name)\" is the current context. Try: swarmctl node ls")
+        Console.line(InitCommand.dashboardHint)
         let choice = DaemonChoice(host: nil, context: name, environment: ProcessInfo.processInfo.environment) { nil }
         if let warning = choice.warning(overriding: name) { Console.error(warning) }
     }

@@ -93,6 +93,30 @@ import Testing
         }
     }
 
+    @Test func theDashboardTakesOnlyAFreeNameOrPortAndKeepsItsKey() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func enable(host: String? = nil, port: UInt16? = nil, showing text: String = "first") async throws -> Int {
+                var (settings, wish) = (Docker.HTTPSettings(), Docker.DashboardSettings(Enabled: true))
+                (wish.Host, wish.Port, wish.Certificate, wish.Key) = (host, port, text, key)
+                settings.Dashboard = wish
+                return Int(try await client.send("POST", "/swarm/http", settings).status)
+            }
+            let web = spec("web", ["swarm.http": "a.test", "swarm.http.path": "/app"], port: 4101)
+            #expect(try await client.send("POST", "/services/create", web).status == 201)
+            for host in ["*.a.test", "192.0.2.7", "a b"] { #expect(try await enable(host: host) == 400) }
+            for port: UInt16 in [0, 30080] { #expect(try await enable(port: port) == 400) }
+            for port: UInt16 in [443, 2377, 4101] { #expect(try await enable(port: port) == 409) }
+            #expect(try await enable(host: "A.test") == 409)
+            #expect(try await enable(showing: certificate + key) == 400)
+            for text in ["first", "second"] { #expect(try await enable(host: "b.test", showing: text) == 200) }
+            let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+            let shown = try #require(status.Settings.Dashboard)
+            #expect(shown.URL == "https://b.test" && shown.Certificate == "first" && shown.Key == nil)
+            #expect(status.Routes.map(\.Service) == ["web", ServedDashboard.name])
+        }
+    }
+
     /// The leader refuses these conflicts, which the fake engine does not look for.
     @Test func onlyTheDoorsPresentPortsConflictWithARoute() {
         let task = TaskSpec(container: ContainerSpec(image: "web:1"))

@@ -22,4 +22,22 @@ import Testing
         }
         #expect(stacks == ["web": "shop", "api": "shop", "cms": "none"])
     }
+
+    @Test func onlyEntryNodesGetTheDashboardsSecretsAndItsManagersThatAreUp() throws {
+        var (cluster, dashboard) = (Cluster(id: ClusterID(value: 1), addressPools: []), ServedDashboard())
+        (dashboard.host, dashboard.key, dashboard.proof) = ("swarm.test", "the key", "the proof")
+        cluster.frontDoor.dashboard = dashboard
+        var nodes = (1...4).map { (number: UInt128) in
+            Node(id: NodeID(value: number), spec: NodeSpec(role: .manager), status: NodeStatus(state: .ready))
+        }
+        (nodes[0].status.state, nodes[3].spec.role) = (.down, .worker)
+        nodes[1].meta.createdAt = Timestamp(nanoseconds: 5)
+        let orders = DoorOrders(ClusterTables(objects: [.cluster(cluster)] + nodes.map { .node($0) }, index: 1))
+        let relay = FrontDoor()
+        let entries = nodes.prefix(3).map(\.id)
+        #expect(orders.orders(of: nodes[3].id) == [.door(DoorOrder(settings: relay, isEntry: false, entries: entries))])
+        guard case .site(let site)? = orders.orders(of: nodes[1].id).last else { throw Failure(.notFound, "no site") }
+        #expect(site.managers == [nodes[2].id, nodes[1].id])
+        #expect(try HTTPRoute.all(in: site.labels).flatMap(\.requestHeaders).map(\.value) == ["the proof"])
+    }
 }
