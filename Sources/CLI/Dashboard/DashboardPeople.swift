@@ -52,7 +52,8 @@ enum DashboardPeople: Hashable {
         case .list: return try .json(try await engine.get(["users"], as: [AccessJSON.User].self))
         case .account:
             let identity = try await engine.get(["whoami"], as: AccessJSON.Identity.self)
-            return try .json(Account(identity: identity, asksPassword: seat.session != nil))
+            let asksPassword = seat.session != nil || seat.checkSharedPassword != nil
+            return try .json(Account(identity: identity, asksPassword: asksPassword))
         case .add(let wish):
             (change.Admin, change.AddDeploy, change.AddView) = (wish.admin, wish.deploy, wish.view)
             return try await DashboardPeople.invite(wish.name, change, "create", engine)
@@ -80,6 +81,7 @@ enum DashboardPeople: Hashable {
 extension DashboardSeat {
     /// Checks the password of this seat's login again, before something that a borrowed browser must not do.
     func recheck(_ password: String) async throws {
+        try checkSharedPassword?(password)
         guard session != nil else { return }
         try await engine.send("POST", ["whoami", "login"], [], AccessJSON.LoginChange(Password: password))
     }
