@@ -45,13 +45,13 @@ package struct DashboardEnable: ClusterCommand {
         (wish.Host, wish.Port, wish.IsOwnCertificate) = (host?.description, port, own != nil)
         (wish.Certificate, wish.Key) = (pair.certificate, pair.key)
         let invitation = try await invitation(engine)
-        if let host {
-            let claim = HTTPClaim(host: host, path: "", certificate: own == nil ? .automatic : .secret(""))
-            for notice in try await engine.doorReport().notices(before: [claim]) { Console.error(notice) }
-        }
+        var (door, planned) = (FrontDoor(), ServedDashboard())
+        (planned.host, planned.isOwnCertificate) = (wish.Host ?? "", own != nil)
+        door.dashboard = planned
+        if let site = door.dashboardSite { try await engine.announceRoutes(of: [site]) }
         try await engine.setDashboard(wish)
         let served = try await awaitStart(engine)
-        if host != nil { await engine.reportRoutes(named: [ServedDashboard.name], isQuiet: true) }
+        if let site = door.dashboardSite { await engine.reportRoutes(of: [site], isQuiet: true) }
         let routes = try await engine.doorReport().status.Routes
         if own == nil, !routes.contains(where: { $0.Service == ServedDashboard.name && $0.Certificate.Kind == .acme }) {
             Console.error(

@@ -2,6 +2,7 @@ import ClusterModel
 import FoundationEssentials
 import Primitives
 import SwarmClient
+import SwarmCommands
 
 /// The parts of a request that identify its sender.
 struct DashboardCaller: Hashable {

@@ -17,7 +17,7 @@ package struct DoorReport {
     }
 
     /// Notices of what the first route, and the first order from the default authority, will cause.
-    package func notices(before claims: [HTTPClaim]) -> [String] {
+    func notices(before claims: [HTTPClaim]) -> [String] {
         var notices: [String] = []
         if !claims.isEmpty, status.Routes.isEmpty {
             notices.append(
@@ -131,10 +131,7 @@ extension EngineClient {
     /// It cannot fail: the services have been deployed.
     package func reportRoutes(of specs: [ServiceSpec], isQuiet: Bool) async {
         let names = Set(specs.filter { !$0.httpRoutes.isEmpty }.map(\.name))
-        if !names.isEmpty { await reportRoutes(named: names, isQuiet: isQuiet) }
-    }
-
-    package func reportRoutes(named names: Set<String>, isQuiet: Bool) async {
+        if names.isEmpty { return }
         let deadline = ContinuousClock.now + .seconds(CommandLimits.doorWaitSeconds)
         do {
             let notice =
