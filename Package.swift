@@ -81,7 +81,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "COlderGlibc", "Age",
+        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "COlderGlibc", "Age", "SSHKeys",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -361,6 +361,7 @@ let drivers: [Target] = [
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "CLibyaml", crypto], for: .none),
     tests("Compose", ["Primitives", "ClusterModel"]),
     module("Age", [crypto], for: .size),
+    module("SSHKeys", [crypto], for: .size),
     module("SOPS", ["Primitives", "Compose", crypto], for: .size),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
@@ -373,7 +374,7 @@ let drivers: [Target] = [
         "EngineAPI",
         [
             "Following", "Updating", "Problems", "Recovering",
-            "Age", "Sealing", "CSodium",
+            "Age", "Sealing", "CSodium", "SSHKeys",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, nioTLS, x509, asn1, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -491,7 +492,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
             "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
-            "Applications", "Sealing", "Access", "Age", "MachineSetup", crypto, x509, asn1,
+            "Applications", "Sealing", "Access", "Age", "SSHKeys", "MachineSetup", crypto, x509, asn1,
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
         ], for: .size),
     module(

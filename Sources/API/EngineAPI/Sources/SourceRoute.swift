@@ -9,6 +9,7 @@ import HummingbirdCore
 import Orchestration
 import Primitives
 import Recovering
+import SSHKeys
 import SourceSchema
 
 /// Routes for the git sources of stacks. An extension of Docker's API.
@@ -208,7 +209,7 @@ extension EngineAPI {
         guard try DockerJSON.encode(settings).count <= FollowLimits.settingsBytes else {
             throw Failure(.invalidArgument, "the settings are larger than \(FollowLimits.settingsBytes) bytes")
         }
-        let key = DeployKey(comment: "swarm-\(name)")
+        let key = SSHKeyPair(comment: "swarm-\(name)")
         let webhook = String(cluster.freshID() | 1 << 127, radix: 16)
         var outdatedPreviews: [String] = []
         var removedOfPreviews: [String] = []

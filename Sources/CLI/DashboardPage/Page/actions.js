@@ -11,16 +11,17 @@ function dialog(title, className, ...children) {
   return node;
 }
 
-// `inputs` are [label, element] pairs, whose values `cost`, `same` and `wish` get by name. Instead of `cost`,
-// `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the answer into a notice and its mood.
+// `inputs` are [label, element] pairs or other parts of the form. `cost`, `same` and `wish` get the values of its enabled
+// fields by name. Instead of `cost`, `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the
+// answer into a notice and its mood, and `done` gets the answer too.
 function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds,
   outcome = warnings => [warnings.join("\n"), "busy"]}) {
   const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
   const problem = element("p", {role: "alert"});
   const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb), cancel = button("Cancel", () => node.close());
-  const form = element("form", {}, ...inputs.map(([label, input]) => element("label", {}, label, input)), costs, line,
+  const form = element("form", {}, ...inputs.map(part => Array.isArray(part) ? element("label", {}, ...part) : part), costs, line,
     problem, box("controls", cancel, submit));
-  const values = () => Object.fromEntries(inputs.map(([, input]) => [input.name, input.value]));
+  const values = () => Object.fromEntries(new FormData(form));
   const tell = (text, mood) => { put(problem, text); problem.className = mood; };
   form.oninput = () => {
     put(line, same(values()));
@@ -36,9 +37,10 @@ function act({title, verb, path, same, inputs = [], cost, asksCost, wish = value
     const patience = setTimeout(
       () => tell(waiting?.(values()) ?? "The managers have not answered yet.", ""), silentMilliseconds);
     try {
-      say(...outcome(await (await post(path, wish(values()), undefined, seconds)).json()));
+      const answer = await (await post(path, wish(values()), undefined, seconds)).json();
+      say(...outcome(answer));
       node.close();
-      done?.();
+      done?.(answer);
     } catch (error) {
       const text = error.message + (error.isLate ? " The change may have been made all the same: look before you try again." : "");
       if (node.open) tell(text, "bad"); else say(text);

@@ -1,6 +1,6 @@
 // A stack's tab for its volumes, folders and backups. Only administrators see and make backups.
-/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, longField, onlyIf, post, put,
-   read, rowButton, scaled, section, table */
+/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, link, longField, onlyIf,
+   post, put, read, rowButton, scaled, section, table */
 /* exported dataTab */
 "use strict";
 const shownBackups = 20, backupSeconds = 6 * 3600;
@@ -75,8 +75,7 @@ function dataTab({name}, closed) {
   const restore = backup => restoreStack(name, backup, refresh);
   const list = backupTable(restore), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
   const [gaps, hint] = [0, 1].map(() => element("p", {className: "faint"}));
-  const first = box("card", element("p", {}, "The cluster has no repository for backups yet. Add one on a manager:"),
-    commandLine(command("volume", "repository", "add", "/mnt/backup")));
+  const first = box("card", element("p", {}, "The cluster makes no backups yet. ", link("Set up backups", "#/settings/backups")));
   const undo = button("Undo restore", () => restore()), saved = section("Backups", [undo], first, list, hint, line);
   items.hidden = saved.hidden = list.hidden = true;
   async function showBackups(signal) {

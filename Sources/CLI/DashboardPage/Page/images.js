@@ -1,6 +1,6 @@
 // A stack's tab for newer images. Registries are asked only at a click.
-/* global act, address, button, changeSeconds, clock, command, commandLine, element, mayDeploy, onlyIf, post, put, read, repeat,
-   rowButton, say, section, storySeconds, table */
+/* global act, address, button, changeSeconds, clock, command, commandLine, element, isAdmin, link, mayDeploy, onlyIf, post, put,
+   read, repeat, rowButton, say, section, storySeconds, table */
 /* exported imagesTab */
 "use strict";
 
@@ -67,7 +67,8 @@ function imagesTab(stack, closed) {
     } catch (error) { say(error.message); }
     check.ariaBusy = "false";
   });
+  const schedule = onlyIf(isAdmin(), () => link("Check regularly", "#/settings/updates", "button"));
   repeat(storySeconds, closed, refresh);
-  return {parts: [section("Newer images", onlyIf(mayDeploy(name), () => check), list, problem, state,
+  return {parts: [section("Newer images", [...schedule, ...onlyIf(mayDeploy(name), () => check)], list, problem, state,
     commandLine(command("stack", "outdated", name)))]};
 }

@@ -13,7 +13,7 @@ function nodesView() {
     {title: "", parts: row => !isAdmin() ? [] : [Object.assign(button(availabilityVerb(row), () => changeAvailability(row)),
       {ariaLabel: `${availabilityVerb(row)} ${row.Hostname}`})]},
   ], "There are no nodes.");
-  return {parts: [heading("Nodes"), list], show: cluster => list.show(cluster.nodes)};
+  return {parts: [heading("Nodes", ...onlyIf(isAdmin(), () => button("Add a machine", addMachine, "primary"))), list], show: cluster => list.show(cluster.nodes)};
 }
 
 function nodeView(closed, opened) {

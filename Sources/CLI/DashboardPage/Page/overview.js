@@ -1,6 +1,6 @@
 // The first view: what is in trouble, the picture of the cluster, its usage and its events.
 "use strict";
-const shownEvents = 200, shownTroubles = 8;
+const shownEvents = 200, shownTroubles = 8, stepsSeconds = 15;
 const remedyLine = remedy => `${remedy.Purpose}: ${remedy.Command}`;
 
 // The list of troubles: what, since when, why, and the last lines of the task that failed.
@@ -51,19 +51,42 @@ function showEvents(events) {
   lookSoon();
 }
 
-const firstSteps = () => !isAdmin() ? box("card first", "Your stacks have no services.") : box("card first", element("p", {}, "There are no services yet. ",
-  link("Deploy a stack", "#/deploy"), " here, or type:"),
-commandLine(command("service", "create", "--name", "web", "--publish", "8080:80", "nginx")));
+// What an administrator has yet to set up. Each line goes when it is done; "Hide" holds for this browser.
+function firstSteps(closed) {
+  const list = element("ol"), isHidden = () => Boolean(localStorage.hidesFirstSteps);
+  const hide = button("Hide", () => { localStorage.hidesFirstSteps = "yes"; show(); });
+  const part = Object.assign(section("Next steps", [hide], list), {className: "card steps", hidden: true});
+  let taken = null;
+  function show() {
+    const stack = cluster.services.find(row => row.Stack)?.Stack ?? "", isEmpty = !cluster.services.length;
+    const steps = [
+      [isEmpty, "Deploy a stack", "#/deploy", "Paste a compose file, or choose one of the Apps."],
+      [taken && !taken.hasDomain, "Give it a domain", stack ? `#/deploy/${encodeURIComponent(stack)}` : "#/deploy",
+        "Point a name at this cluster, and add it in the stack's editor. It gets a certificate by itself."],
+      [taken && !taken.hasKit, "Set up backups", "#/settings/backups", "One file then brings everything back on a new machine."],
+      [taken && !taken.hasReceiver, "Get alerts", "#/settings/notifications", "Problems go to your phone, a chat or a mailbox."],
+    ].filter(([isOpen]) => isOpen);
+    match(list, steps, step => step[1], ([, title, , why]) => element("li", {}, link(title, ""), element("span", {}, why)),
+      (node, [, , href]) => { node.firstChild.href = href; });
+    part.hidden = isHidden() || !steps.length;
+  }
+  // Without an answer the list stays as it is: the page's summary reports a cluster that does not answer.
+  if (!isHidden()) repeat(stepsSeconds, closed, () => read("setup/steps").then(found => { taken = found; show(); }, () => {}));
+  return Object.assign(part, {show});
+}
+
+const noServices = () => Object.assign(box("card", "Your stacks have no services."),
+  {show() { this.hidden = cluster.services.length > 0; }});
 
 function overviewView(closed) {
-  const trouble = troubles(), advice = adviceList(), drawing = picture(), first = firstSteps();
+  const trouble = troubles(), advice = adviceList(), drawing = picture(), first = isAdmin() ? firstSteps(closed) : noServices();
   return {
     parts: [heading("Cluster", ...deployLink()), trouble, first, drawing, advice,
       curves({}, closed), section("Events", [], eventList)],
     async show(cluster) {
       trouble.show(cluster.troubles);
       advice.show(cluster.advice);
-      first.hidden = cluster.services.length > 0;
+      first.show();
       drawing.show(cluster, await read("tasks"));
     },
   };

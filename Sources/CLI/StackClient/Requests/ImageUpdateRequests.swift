@@ -10,6 +10,11 @@ extension EngineClient {
         }
     }
 
+    /// - Parameter interval: `hourly`, `daily`, `weekly` or `off`.
+    package func scheduleImageCheck(_ interval: String) async throws {
+        _ = try await newer { try await send("PUT", ["swarm", "outdated"], [("check", interval)]) }
+    }
+
     /// Empty for a daemon before 0.8.0, which updates no images.
     func storedImageFindings(ofStack stack: String) async throws -> [ImageCheck.Service] {
         do {

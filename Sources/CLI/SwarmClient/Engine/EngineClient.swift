@@ -164,7 +164,7 @@ package struct EngineClient: Sendable {
         for name in names {
             do {
                 try await send("DELETE", [kind, name], query)
-                Console.line(name)
+                output.line(name)
             } catch let failure as CommandFailure {
                 refusals.append(failure)
                 // As in Docker's client, a name that the daemon refuses does not keep the others.

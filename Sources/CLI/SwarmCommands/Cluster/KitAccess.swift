@@ -1,8 +1,8 @@
 import ArgumentParser
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct KitPassword: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -117,9 +117,9 @@ extension KitFile {
     }
 
     /// Warns of root's key in the file, and of all that a new machine needs besides the file.
-    func warnOfLogins() {
+    package func warnOfLogins(to output: CommandOutput) {
         for name in rootLogins {
-            Console.warning(
+            output.warning(
                 "the kit holds the private SSH key with which the manager's root logs in to \(name). To keep that key out "
                     + "of it, run `swarmctl kit create` with --identity and a key for the backups alone")
         }
@@ -128,13 +128,13 @@ extension KitFile {
             if StorageBackend(location: repository.Location) == .sftp,
                 [repository.SSHKey, repository.KnownHosts].contains(where: { $0?.isEmpty != false })
             {
-                Console.warning(
+                output.warning(
                     "\(start), as it lacks the SSH login: run `swarmctl kit create` again, with --identity and --known-hosts"
                 )
             } else if let path = repository.Env?["GOOGLE_APPLICATION_CREDENTIALS"] {
-                Console.warning("\(start): keep a copy of \(path) with it")
+                output.warning("\(start): keep a copy of \(path) with it")
             } else if repository.MachineRole == true {
-                Console.warning("\(start) without the cloud role: `restore --kit` then needs credentials in --env-file")
+                output.warning("\(start) without the cloud role: `restore --kit` then needs credentials in --env-file")
             }
         }
     }

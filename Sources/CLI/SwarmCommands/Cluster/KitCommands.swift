@@ -1,13 +1,13 @@
 import ArgumentParser
 import AsyncHTTPClient
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import FoundationEssentials
 import LinuxSystem
 import NIOCore
 import Primitives
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct KitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -52,25 +52,13 @@ struct KitCreate: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let draft = try draft()
-        let kit: KitFile = try await engine.newer { try await engine.post(KitCommand.path + ["draft"], [], draft) }
+        let kit = try await engine.draftKit(draft)
         try await KitCoverage.preview(engine)
-        kit.warnOfLogins()
+        kit.warnOfLogins(to: engine.output)
         if dryRun { return Console.line("Nothing was changed.") }
         if kit != draft.Former { try write(kit, replacing: draft.Former != nil) }
         Console.line("The recovery kit is in \(file). It opens all data and secrets: keep it safe, on another machine.")
-        let added: Docker.RepositoryAdded = try await engine.post(KitCommand.path, [], kit)
-        if let hint = added.Hint { Console.error("NOTE: " + hint) }
-        let (data, state) = (kit.repository, kit.stateRepository)
-        let sharesKeys = (data.environment, data.sshKey) == (state.environment, state.sshKey)
-        if data.name == state.name || sharesKeys && StorageBackend(location: state.location) != .rest {
-            Console.error(
-                "NOTE: workers that reach \(state.name) can delete its backups, unless the storage forbids that. "
-                    + "Only the state has a key that they never "
-                    + "get. --state-to with --state-env-file keeps state, images and shipped files out of their reach")
-        }
-        if [data, state].contains(where: { $0.environment["AWS_SESSION_TOKEN"] != nil }) {
-            Console.warning("the backups and the kit end with AWS_SESSION_TOKEN: run this again with a lasting key")
-        }
+        try await engine.begin(kit)
         try await KitCoverage.backUpAll(engine, isFirst: true)
     }
 
@@ -101,11 +89,37 @@ struct KitCreate: EngineCommand {
     }
 }
 
+extension EngineClient {
+    /// The content of a kit's file. The request changes nothing.
+    package func draftKit(_ draft: Docker.KitDraft) async throws -> KitFile {
+        try await newer { try await post(KitCommand.path + ["draft"], [], draft) }
+    }
+
+    /// Creates the kit's repositories, and begins the scheduled backups.
+    package func begin(_ kit: KitFile) async throws {
+        let added: Docker.RepositoryAdded = try await post(KitCommand.path, [], kit)
+        if let hint = added.Hint { output.error("NOTE: " + hint) }
+        let (data, state) = (kit.repository, kit.stateRepository)
+        let sharesKeys = (data.environment, data.sshKey) == (state.environment, state.sshKey)
+        if data.name == state.name || sharesKeys && StorageBackend(location: state.location) != .rest {
+            output.error(
+                "NOTE: workers that reach \(state.name) can delete its backups, unless the storage forbids that. "
+                    + "Only the state has a key that they never "
+                    + "get. --state-to with --state-env-file keeps state, images and shipped files out of their reach")
+        }
+        if [data, state].contains(where: { $0.environment["AWS_SESSION_TOKEN"] != nil }) {
+            output.warning("the backups and the kit end with AWS_SESSION_TOKEN: run this again with a lasting key")
+        }
+    }
+
+    package func endKit() async throws { _ = try await newer { try await send("DELETE", KitCommand.path) } }
+}
+
 extension KitCommand {
     static func saveState(_ engine: EngineClient) async throws {
         let answer = try await engine.newer { try await engine.answer("POST", KitCommand.path + ["state"]) }
-        let saved = try await BackupAnswer.follow(answer.body, of: "the cluster's state")
-        Console.line(
+        let saved = try await BackupAnswer.follow(answer.body, of: "the cluster's state", to: engine.output)
+        engine.output.line(
             "Saved the cluster's state, with \(Humanize.size(Int64(clamping: saved.Total ?? 0))) of images and shipped "
                 + "files, in \(saved.Repository ?? "")")
     }
@@ -119,7 +133,7 @@ struct KitDisable: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run(_ engine: EngineClient) async throws {
-        _ = try await engine.newer { try await engine.send("DELETE", KitCommand.path) }
+        try await engine.endKit()
         Console.line(
             "The cluster makes no backups for a recovery kit now. A kit's file still restores the earlier ones.")
     }

@@ -1,9 +1,9 @@
 import ArgumentParser
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import Primitives
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct KitCheck: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -25,9 +25,7 @@ struct KitCheck: EngineCommand {
         let kit = try file.map { try KitFile(path: $0) }
         let answer: Docker.Coverage
         do {
-            answer = try await engine.newer {
-                try await engine.post(KitCoverage.path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
-            }
+            answer = try await KitCoverage.check(kit, engine)
         } catch var failure as CommandFailure where failure.httpStatus == 503 {
             // The daemon advises `init`, after which the machine could no longer restore the kit.
             if (try? await engine.get(["info"], as: Docker.Info.self))?.Swarm.LocalNodeState == "inactive" {
@@ -39,7 +37,7 @@ struct KitCheck: EngineCommand {
             throw failure
         }
         try KitCoverage.print(answer, columns: [("LAST BACKUP", "LastBackup")], output)
-        kit?.warnOfLogins()
+        kit?.warnOfLogins(to: engine.output)
         if let file, let time = answer.VerifiedAt {
             let text = "\(file) opens the state of \(BackupText.localTime(time))"
             if output.isTable, !output.quiet { Console.line(text) } else { Console.error(text) }
@@ -70,12 +68,22 @@ struct KitBackup: EngineCommand {
 }
 
 /// The volumes and binds in the commands of a recovery kit.
-enum KitCoverage {
+package enum KitCoverage {
     static let path = ["swarm", "coverage"]
+
+    /// The backups' ages and problems. With a kit, the managers also open the newest state with it.
+    package static func check(_ kit: KitFile?, _ engine: EngineClient) async throws -> Docker.Coverage {
+        try await engine.newer { try await engine.post(path + ["check"], kit == nil ? [] : [("kit", "1")], kit) }
+    }
+
+    /// The data that a kit would back up, with sizes and pauses.
+    package static func measured(_ engine: EngineClient) async throws -> Docker.Coverage {
+        try await engine.get(path, [("size", "1")])
+    }
 
     /// Prints the sizes, and how long each backup will pause the containers.
     static func preview(_ engine: EngineClient) async throws {
-        let answer: Docker.Coverage = try await engine.get(path, [("size", "1")])
+        let answer = try await measured(engine)
         if answer.Items.isEmpty {
             for warning in answer.Warnings { Console.error("WARNING: \(BackupText.printable(warning))") }
             return Console.line("No volume has data yet. Future ones are backed up daily.")
@@ -91,7 +99,7 @@ enum KitCoverage {
     ///
     /// - Parameter isFirst: the user has seen the sizes, so the data of removed services is included. Volumes with
     ///   `x-backup` are then left out if they have a backup.
-    static func backUpAll(_ engine: EngineClient, isFirst: Bool) async throws {
+    package static func backUpAll(_ engine: EngineClient, isFirst: Bool) async throws {
         let items = try await engine.newer { try await engine.get(path, as: Docker.Coverage.self) }.Items
             .filter { $0.SavedBy != nil && (isFirst ? $0.SavedAt == nil : $0.Note == nil) }
         try await backUp(items, engine)
@@ -121,24 +129,23 @@ enum KitCoverage {
                 : (["swarm", "backups"], [("volume", "\(node)/\(item.Name)")])
             do {
                 if !saved.contains(item.Name) {
-                    let result = try await BackupAnswer.follow(try await engine.stream("POST", route, query), of: name)
+                    let answer = try await engine.stream("POST", route, query)
+                    let result = try await BackupAnswer.follow(answer, of: name, to: engine.output)
                     saved.formUnion(result.Companions ?? [])
                 }
-                Console.line("Saved \(name)")
+                engine.output.line("Saved \(name)")
             } catch { faults.append("\(name) is not backed up: \(error)") }
         }
         return faults
     }
 
-    static func print(_ answer: Docker.Coverage, columns: [(title: String, field: String)], _ output: OutputOptions)
-        throws
-    {
-        let rows = answer.Items.map { item -> [String: String] in
+    package static func rows(of answer: Docker.Coverage, withSizes: Bool) -> [[String: String]] {
+        answer.Items.map { item -> [String: String] in
             let unknown = item.SavedBy == "kit" ? "unknown" : ""
             var row = ["Kind": item.Kind, "Node": item.Node ?? "", "UsedBy": item.Services.joined(separator: ", ")]
             row["Name"] = item.Name
             row["Note"] = item.SavedBy == "x-backup" ? "has x-backup" : item.Note ?? ""
-            if columns.contains(where: { $0.field == "Size" }) {
+            if withSizes {
                 row["Size"] = item.Size.map { Humanize.size(Int64(clamping: $0)) } ?? unknown
                 row["Pause"] = item.PauseMilliseconds.map(pause) ?? unknown
             } else {
@@ -147,6 +154,12 @@ enum KitCoverage {
             }
             return row
         }
+    }
+
+    static func print(_ answer: Docker.Coverage, columns: [(title: String, field: String)], _ output: OutputOptions)
+        throws
+    {
+        let rows = rows(of: answer, withSizes: columns.contains { $0.field == "Size" })
         let first: [(title: String, field: String)] = [
             ("KIND", "Kind"), ("NAME", "Name"), ("NODE", "Node"), ("USED BY", "UsedBy"),
         ]

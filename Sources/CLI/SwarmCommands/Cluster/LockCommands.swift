@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Glibc
 import Primitives
+import StackClient
 import SwarmClient
 
 struct UnlockCommand: EngineCommand {
@@ -135,11 +136,7 @@ struct UpdateCommand: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        if let checkImages {
-            _ = try await engine.newer {
-                try await engine.send("PUT", ["swarm", "outdated"], [("check", checkImages)])
-            }
-        }
+        if let checkImages { try await engine.scheduleImageCheck(checkImages) }
         guard changesSpec else { return Console.line("Swarm updated.") }
         let swarm = try await engine.get(["swarm"], as: Docker.Swarm.self)
         var spec = swarm.Spec

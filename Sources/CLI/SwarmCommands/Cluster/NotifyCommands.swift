@@ -1,8 +1,8 @@
 import ArgumentParser
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import Primitives
-import SwarmClient
+package import SwarmClient
 
 struct NotifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -57,12 +57,7 @@ struct NotifyAdd: EngineCommand {
         (settings.Name, settings.Format, settings.Ping) = (name, format, ping)
         settings.URL = url == "-" ? try Self.input() : url
         if tokenStdin { settings.Token = try Self.input() }
-        let added = try await engine.newer {
-            try await engine.post(["receivers"], [], settings, as: Docker.ReceiverStatus.self)
-        }
-        let choice = format == nil && added.Format != "mail" ? " (--format chooses another)" : ""
-        let content = ping == nil ? "messages in the format \(added.Format)\(choice)" : "a \(added.shownFormat)"
-        Console.line("\(added.Replaced == true ? "Replaced" : "Added") \(added.Name), which gets \(content).")
+        let added = try await engine.addReceiver(settings)
         Console.line("Try it: swarmctl notify test \(added.Name)")
     }
 
@@ -86,15 +81,7 @@ struct NotifyList: EngineCommand {
     @OptionGroup var output: OutputOptions
 
     func run(_ engine: EngineClient) async throws {
-        let now = LocalTime.now
-        let rows = try await NotifyCommand.receivers(engine).map { receiver -> [String: String] in
-            let isUnused = receiver.DeliveredAt == nil && receiver.PingSeconds == nil
-            let status = receiver.Fault.map { "failing: \($0)" } ?? (isUnused ? "nothing sent yet" : "ok")
-            return [
-                "Name": receiver.Name, "Format": receiver.shownFormat, "Pending": String(receiver.Pending),
-                "DeliveredAt": Humanize.ago(receiver.DeliveredAt, now: now), "Status": status,
-            ]
-        }
+        let rows = try await engine.receiverRows()
         try Listing(
             columns: [
                 ("NAME", "Name"), ("FORMAT", "Format"), ("LAST MESSAGE", "DeliveredAt"), ("PENDING", "Pending"),
@@ -123,8 +110,7 @@ struct NotifyTest: EngineCommand {
         var refusals: [String] = []
         for name in names {
             do {
-                _ = try await engine.newer { try await engine.send("POST", ["receivers", name, "check"]) }
-                Console.line("\(name) has accepted the test.")
+                try await engine.testReceiver(name)
             } catch let failure as CommandFailure where failure.httpStatus != nil { refusals.append(failure.message) }
         }
         if !refusals.isEmpty { throw CommandFailure(refusals.joined(separator: "\n")) }
@@ -140,8 +126,43 @@ struct NotifyRemove: EngineCommand {
     @Argument(help: "Names of receivers") var names: [String]
 
     func run(_ engine: EngineClient) async throws {
+        try await engine.removeReceivers(names)
+    }
+}
+
+extension EngineClient {
+    /// The rows of `notify ls`.
+    package func receiverRows() async throws -> [[String: String]] {
+        let now = LocalTime.now
+        return try await NotifyCommand.receivers(self).map { receiver -> [String: String] in
+            let isUnused = receiver.DeliveredAt == nil && receiver.PingSeconds == nil
+            let status = receiver.Fault.map { "failing: \($0)" } ?? (isUnused ? "nothing sent yet" : "ok")
+            return [
+                "Name": receiver.Name, "Format": receiver.shownFormat, "Pending": String(receiver.Pending),
+                "DeliveredAt": Humanize.ago(receiver.DeliveredAt, now: now), "Status": status,
+            ]
+        }
+    }
+
+    @discardableResult
+    package func addReceiver(_ settings: Docker.ReceiverSettings) async throws -> Docker.ReceiverStatus {
+        let added = try await newer { try await post(["receivers"], [], settings, as: Docker.ReceiverStatus.self) }
+        let choice = settings.Format == nil && added.Format != "mail" ? " (--format chooses another)" : ""
+        let content =
+            settings.Ping == nil ? "messages in the format \(added.Format)\(choice)" : "a \(added.shownFormat)"
+        output.line("\(added.Replaced == true ? "Replaced" : "Added") \(added.Name), which gets \(content).")
+        return added
+    }
+
+    package func testReceiver(_ name: String) async throws {
+        try NotifyCommand.check([name])
+        _ = try await newer { try await send("POST", ["receivers", name, "check"]) }
+        output.line("\(name) has accepted the test.")
+    }
+
+    package func removeReceivers(_ names: [String]) async throws {
         try NotifyCommand.check(names)
-        try await engine.newer { try await engine.remove("receivers", names) }
+        try await newer { try await remove("receivers", names) }
     }
 }
 

@@ -2,9 +2,9 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
-import SourceSchema
+package import SourceSchema
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct GitFollow: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -63,32 +63,15 @@ struct GitFollow: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         // Standard input may take long, so the stored settings are read after it.
         var given = try settings()
-        let former = try await source(engine)
+        let former = try await engine.storedSource(ofStack: name)
         guard let url = url ?? former?.URL else {
             throw CommandFailure("stack \(name) follows no repository yet: give its URL after the name")
         }
         given.URL = url
-        if given.Token?.isEmpty == false, url.hasPrefix("http://") {
-            Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
-        }
         var change = try SourceChange(given, branch: branch, unset: unset, removedVariables: envRm, over: former)
         let stored = previewEnv.allSatisfy { $0.contains("=") } ? [:] : try await engine.variables(ofStack: name).values
         try change.mergePreviewVariables(previewEnv, removing: previewEnvRm, ofStack: stored)
-        let answer = try await engine.newer {
-            try await engine.send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
-        }
-        let view = try DockerJSON.decode(SourceView.self, from: answer)
-        let wanted = change.settings
-        guard view.Settings?.PreviewVariables ?? [:] == wanted.PreviewVariables ?? [:],
-            view.Settings?.PreviewSecrets ?? [] == wanted.PreviewSecrets ?? []
-        else {
-            throw CommandFailure(
-                "the other settings are stored, but the daemon is too old for --preview-env and --preview-secret: upgrade it"
-            )
-        }
-        guard view.Settings?.Edition ?? "" == wanted.Edition ?? "" else {
-            throw CommandFailure("the other settings are stored, but the daemon is too old for --edition: upgrade it")
-        }
+        let view = try await engine.store(change, ofStack: name)
         Console.line("Stack \(name) follows the branch \(view.Branch) of \(url)")
         report(change, former: former)
         if let key = view.DeployKey { Console.line("The repository must let this deploy key read:\n  \(key)") }
@@ -98,20 +81,11 @@ struct GitFollow: EngineCommand {
                 ? "The stack is paused: `swarmctl git resume \(name)` deploys it" : "`swarmctl git ls` shows its state")
     }
 
-    private func source(_ engine: EngineClient) async throws -> SourceView? {
-        do {
-            return try await engine.get(["stacks", name, "source"], as: SourceView.self)
-        } catch let failure as CommandFailure where failure.httpStatus == 404 { return nil }
-    }
-
     private func report(_ change: SourceChange, former: SourceView?) {
         if !change.kept.isEmpty {
             Console.line((["Kept settings, which --unset removes:"] + change.kept).joined(separator: "\n  "))
         }
-        if !change.dropped.isEmpty {
-            let names = change.dropped.map(\.rawValue).joined(separator: ", ")
-            Console.error("WARNING: not kept, because the URL has changed: \(names). Give those that the new one needs")
-        }
+        change.warnOfDropped(to: .standard)
         for name in envRm where former?.Settings?.Variables?[name] == nil {
             Console.error("WARNING: --env-rm: the stack had no variable \(name)")
         }
@@ -159,5 +133,53 @@ struct GitFollow: EngineCommand {
             settings.Token = token
         }
         return settings
+    }
+}
+
+extension EngineClient {
+    /// Follows a repository, and keeps the stored settings that `given` leaves out.
+    package func follow(_ given: SourceSettings, asStack name: String) async throws -> SourceView {
+        let former = try await storedSource(ofStack: name)
+        var change = try SourceChange(given, branch: given.Branch, unset: [], removedVariables: [], over: former)
+        try change.mergePreviewVariables([], removing: [], ofStack: [:])
+        let view = try await store(change, ofStack: name)
+        change.warnOfDropped(to: output)
+        return view
+    }
+
+    fileprivate func storedSource(ofStack name: String) async throws -> SourceView? {
+        do {
+            return try await get(["stacks", name, "source"], as: SourceView.self)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 { return nil }
+    }
+
+    fileprivate func store(_ change: SourceChange, ofStack name: String) async throws -> SourceView {
+        if change.settings.Token?.isEmpty == false, change.settings.URL.hasPrefix("http://") {
+            output.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
+        }
+        let answer = try await newer {
+            try await send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
+        }
+        let view = try DockerJSON.decode(SourceView.self, from: answer)
+        let wanted = change.settings
+        guard view.Settings?.PreviewVariables ?? [:] == wanted.PreviewVariables ?? [:],
+            view.Settings?.PreviewSecrets ?? [] == wanted.PreviewSecrets ?? []
+        else {
+            throw CommandFailure(
+                "the other settings are stored, but the daemon is too old for --preview-env and --preview-secret: upgrade it"
+            )
+        }
+        guard view.Settings?.Edition ?? "" == wanted.Edition ?? "" else {
+            throw CommandFailure("the other settings are stored, but the daemon is too old for --edition: upgrade it")
+        }
+        return view
+    }
+}
+
+extension SourceChange {
+    fileprivate func warnOfDropped(to output: CommandOutput) {
+        if dropped.isEmpty { return }
+        let names = dropped.map(\.rawValue).joined(separator: ", ")
+        output.error("WARNING: not kept, because the URL has changed: \(names). Give those that the new one needs")
     }
 }

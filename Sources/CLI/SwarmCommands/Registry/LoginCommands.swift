@@ -5,7 +5,7 @@ import FoundationEssentials
 import Glibc
 import Primitives
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct LoginCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -34,10 +34,10 @@ struct LoginCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let isLocal = try await place.isLocal(engine)
         let account = try account(environment: ProcessInfo.processInfo.environment)
-        var body = Docker.AuthConfig()
-        (body.username, body.password) = (account.username, account.password)
-        let name = RegistryLogin.registry(ofServer: registry)
         if isLocal {
+            var body = Docker.AuthConfig()
+            (body.username, body.password) = (account.username, account.password)
+            let name = RegistryLogin.registry(ofServer: registry)
             body.serveraddress = name == RegistryLogin.hub ? DockerConfigFile.hubKey : name
             var file = try DockerConfigFile(environment: ProcessInfo.processInfo.environment)
             try file.keep(account, at: name)
@@ -45,11 +45,7 @@ struct LoginCommand: EngineCommand {
             try file.save()
             Console.line("Login Succeeded; stored in \(file.path)")
         } else {
-            body.serveraddress = name
-            let login = try await engine.newer {
-                try await engine.post(["registries"], [], body, as: Docker.RegistryLogin.self)
-            }
-            Console.line("Login Succeeded; all nodes pull from \(login.Registry) as \(login.Username)")
+            try await engine.logIn(to: registry, as: account.username, password: account.password)
         }
     }
 
@@ -112,7 +108,7 @@ struct LogoutCommand: EngineCommand {
             }
             try file.save()
         } else {
-            _ = try await engine.newer { try await engine.send("DELETE", ["registries", name]) }
+            try await engine.logOut(of: name)
         }
         Console.line("Removed the account at \(name)")
     }
@@ -157,17 +153,39 @@ struct RegistryList: EngineCommand {
     @OptionGroup var output: OutputOptions
 
     func run(_ engine: EngineClient) async throws {
-        let logins = try await engine.newer { try await engine.get(["registries"], as: [Docker.RegistryLogin].self) }
+        let rows = try await engine.registryRows()
+        try Listing(
+            columns: [("REGISTRY", "Registry"), ("USERNAME", "Username"), ("UPDATED", "UpdatedAt")], rows: rows,
+            key: "Registry"
+        ).print(output)
+    }
+}
+
+extension EngineClient {
+    /// The rows of `registry ls`.
+    package func registryRows() async throws -> [[String: String]] {
+        let logins = try await newer { try await get(["registries"], as: [Docker.RegistryLogin].self) }
         let now = LocalTime.now
-        let rows = logins.map { login in
+        return logins.map { login in
             [
                 "Registry": login.Registry, "Username": login.Username,
                 "UpdatedAt": Humanize.ago(login.UpdatedAt, now: now),
             ]
         }
-        try Listing(
-            columns: [("REGISTRY", "Registry"), ("USERNAME", "Username"), ("UPDATED", "UpdatedAt")], rows: rows,
-            key: "Registry"
-        ).print(output)
+    }
+
+    /// Stores an account for all nodes.
+    ///
+    /// - Parameter server: empty for Docker Hub.
+    package func logIn(to server: String, as username: String, password: String) async throws {
+        var body = Docker.AuthConfig()
+        (body.username, body.password) = (username, password)
+        body.serveraddress = RegistryLogin.registry(ofServer: server)
+        let login = try await newer { try await post(["registries"], [], body, as: Docker.RegistryLogin.self) }
+        output.line("Login Succeeded; all nodes pull from \(login.Registry) as \(login.Username)")
+    }
+
+    package func logOut(of registry: String) async throws {
+        _ = try await newer { try await send("DELETE", ["registries", registry]) }
     }
 }

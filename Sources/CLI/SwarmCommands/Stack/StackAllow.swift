@@ -68,6 +68,19 @@ package struct StackAllow: EngineCommand {
         for line in Self.lines(of: view) { Console.line(line) }
     }
 
+    /// Adds exceptions for host names and ports, and prints the command's warnings.
+    package static func allow(
+        hosts: [String], ports: [String], asItRuns: Bool, toStack name: String, _ engine: EngineClient
+    ) async throws {
+        let given =
+            try hosts.map { try Allowance(.host, parsing: $0) } + ports.map { try Allowance(.port, parsing: $0) }
+        let view: PolicyView = try await engine.newer {
+            try await engine.post(["stacks", name, "policy"], [], PolicyChange(Add: given.byKind, AsItRuns: asItRuns))
+        }
+        for allowance in [Allowance](known: view.Added ?? [:]) { engine.output.line("Allowed \(allowance)") }
+        for warning in warnings(of: view) { engine.output.warning(warning) }
+    }
+
     static func lines(of view: PolicyView) -> [String] {
         let added = [Allowance](known: view.Added ?? [:])
         var rows = [Allowance](known: view.Allowed).map { allowance in

@@ -8,7 +8,7 @@ import LinuxSystem
 import NIOCore
 import Primitives
 import StackClient
-import SwarmClient
+package import SwarmClient
 
 struct VolumeBackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -202,20 +202,22 @@ package enum BackupAnswer {
     /// Shows the progress on a terminal.
     ///
     /// - Returns: the last line.
-    package static func follow(_ body: HTTPClientResponse.Body, of volume: String) async throws -> Docker.BackupLine {
+    package static func follow(_ body: HTTPClientResponse.Body, of volume: String, to output: CommandOutput = .standard)
+        async throws -> Docker.BackupLine
+    {
         var lines = JSONLines()
         for try await piece in body {
             for bytes in lines.add(piece.readableBytesView) {
                 let line = try DockerJSON.decode(Docker.BackupLine.self, answer: bytes)
-                if Console.isErrorTerminal {
+                if output.isErrorTerminal {
                     let sizes = [line.Current, line.Total].compactMap { $0.map { Humanize.size(Int64(clamping: $0)) } }
                     let text = line.Status.map {
                         "\(volume): \(BackupText.printable($0)) \(sizes.joined(separator: "/"))"
                     }
-                    Console.status(text ?? "", toError: true)
+                    output.status(text ?? "", toError: true)
                 }
                 if let error = line.Error { throw CommandFailure(BackupText.printable(error)) }
-                if let warning = line.Warning { Console.error("WARNING: \(BackupText.printable(warning))") }
+                if let warning = line.Warning { output.error("WARNING: \(BackupText.printable(warning))") }
                 if line.Snapshot != nil || line.Intact == true { return line }
             }
         }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
-import MachineSetup
-import SwarmClient
+package import MachineSetup
+package import SwarmClient
 
 struct TokenCommand: EngineCommand {
 
@@ -91,10 +91,9 @@ struct TokenCommand: EngineCommand {
     }
 
     static func printJoinLine(_ engine: EngineClient, role: JoinRole, validity: String? = nil) async throws {
-        let token = try await token(engine, role, validity: validity)
+        let line = try await engine.joinLine(role, validity: validity)
         Console.line("To add a \(role.rawValue) to this swarm, run the following command:\n")
-        // Some shells treat the brackets of an IPv6 address as a glob.
-        Console.line("    swarmctl join \(token.contains("[") ? "'\(token)'" : token)\n")
+        Console.line("    \(line)\n")
     }
 
     static func token(_ engine: EngineClient, _ role: JoinRole, validity: String?) async throws -> String {
@@ -112,5 +111,14 @@ struct TokenCommand: EngineCommand {
             throw CommandFailure(
                 "this daemon has no tokens that expire: upgrade it to 0.5.0 or later, or use --expires never")
         }
+    }
+}
+
+extension EngineClient {
+    /// The command that a new node runs.
+    package func joinLine(_ role: JoinRole, validity: String?) async throws -> String {
+        let token = try await TokenCommand.token(self, role, validity: validity)
+        // Some shells treat the brackets of an IPv6 address as a glob.
+        return "swarmctl join \(token.contains("[") ? "'\(token)'" : token)"
     }
 }

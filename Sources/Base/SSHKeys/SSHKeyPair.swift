@@ -1,16 +1,15 @@
 import Crypto
-import DockerSchema
 import FoundationEssentials
 
 /// A new Ed25519 key in OpenSSH's formats (PROTOCOL.key in its sources), without a passphrase.
-struct DeployKey {
-    let privateText: String
+public struct SSHKeyPair: Sendable {
+    public let privateText: String
     /// A line of `authorized_keys`.
-    let publicLine: String
+    public let publicLine: String
 
     private static let lineCharacters = 70
 
-    init(comment: String) {
+    public init(comment: String) {
         func number(_ value: Int) -> [UInt8] { [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: value >> $0) } }
         func strings(_ values: [UInt8]...) -> [UInt8] { values.flatMap { number($0.count) + $0 } }
         let key = Curve25519.Signing.PrivateKey()
@@ -21,11 +20,11 @@ struct DeployKey {
         secret += (0..<(8 - secret.count % 8) % 8).map { UInt8($0 + 1) }
         var file = Array("openssh-key-v1\0".utf8) + strings(none, none, [])
         file += number(1) + strings(strings(type, point), secret)
-        let text = DockerJSON.base64(file)
-        let lines = stride(from: 0, to: text.count, by: DeployKey.lineCharacters).map {
-            text.dropFirst($0).prefix(DeployKey.lineCharacters) + "\n"
+        let text = Data(file).base64EncodedString()
+        let lines = stride(from: 0, to: text.count, by: Self.lineCharacters).map {
+            text.dropFirst($0).prefix(Self.lineCharacters) + "\n"
         }
         privateText = "-----BEGIN OPENSSH PRIVATE KEY-----\n\(lines.joined())-----END OPENSSH PRIVATE KEY-----\n"
-        publicLine = "ssh-ed25519 \(DockerJSON.base64(strings(type, point))) \(comment)"
+        publicLine = "ssh-ed25519 \(Data(strings(type, point)).base64EncodedString()) \(comment)"
     }
 }
