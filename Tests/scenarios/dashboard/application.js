@@ -126,7 +126,7 @@ const stories = {
     await until("the end of the banner", () => buttons().includes("Maintenance") && !buttons().includes("Settings"));
   },
   async unsaved() {
-    await see("#panel", "no repository for backups yet");
+    await see("#panel", "makes no backups yet");
     if (/recovery kit|Back up/.test(text("#panel"))) throw new Error(`without a repository: ${text("#panel")}`);
     await check("data");
   },
