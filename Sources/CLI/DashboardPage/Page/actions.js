@@ -21,7 +21,8 @@ function act({title, verb, path, same, inputs = [], cost, asksCost, wish = value
   const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb), cancel = button("Cancel", () => node.close());
   const form = element("form", {}, ...inputs.map(part => Array.isArray(part) ? element("label", {}, ...part) : part), costs, line,
     problem, box("controls", cancel, submit));
-  const values = () => Object.fromEntries(new FormData(form));
+  const values = () => Object.fromEntries([...form.elements].filter(input => input.name && !input.disabled)
+    .map(input => [input.name, input.type === "checkbox" ? input.checked : input.value]));
   const tell = (text, mood) => { put(problem, text); problem.className = mood; };
   form.oninput = () => {
     put(line, same(values()));

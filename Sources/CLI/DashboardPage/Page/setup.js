@@ -269,7 +269,7 @@ function updatesPart(closed) {
 
 const exceptionFields = () => [labelled("Host names that it may use", textInput("hosts", {placeholder: "shop.example.com"})),
   labelled("Ports that it may publish", textInput("ports", {placeholder: "8080, 53/udp"}))];
-const exceptionsOf = ({name, hosts, ports, asItRuns}) => ({name, hosts: listedWords(hosts), ports: listedWords(ports), asItRuns: Boolean(asItRuns)});
+const exceptionsOf = ({name, hosts, ports, asItRuns = false}) => ({name, hosts: listedWords(hosts), ports: listedWords(ports), asItRuns});
 const allowCommand = ({name, hosts, ports, asItRuns}) => command("stack", "allow", name || "STACK",
   ...optionWords("--host", ...hosts), ...optionWords("--port", ...ports), ...asItRuns ? ["--as-it-runs"] : []);
 
