@@ -24,6 +24,7 @@ ENTRYPOINT = """#!/bin/sh -e
 [ "$(id -u)" != 0 ] || chown postgres "$PGDATA"
 [ "$(id -u)" != 0 ] || exec su postgres -c "PATH=$PATH exec $0 $*"
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
+    [ -z "$POSTGRES_PASSWORD" ] || echo "$POSTGRES_PASSWORD" >"${POSTGRES_PASSWORD_FILE:=/tmp/password}"
     initdb --pwfile "$POSTGRES_PASSWORD_FILE" --auth-local trust --auth-host scram-sha-256 --locale C
     echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
     echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"

@@ -41,11 +41,14 @@ esac
 
 
 class ACMECase(NetworkCase):
+    # The names below lab.test that lead to the nodes.
+    names: tuple[str, ...] = ("shop",)
+
     def setUp(self) -> None:
-        """Starts the name server, in which only shop.lab.test has addresses."""
+        """Starts the name server, in which only `names` have addresses."""
         self.name_server = self.bed.address("outside")
         zone = ["$TTL 1", "@ SOA ns root 1 60 60 60 1", "@ NS ns", f"ns A {self.name_server}"]
-        zone += [f"shop A {self.bed.address(node)}" for node in self.nodes]
+        zone += [f"{name} A {self.bed.address(node)}" for name in self.names for node in self.nodes]
         zone += [f"_acme-challenge.{name} CNAME {name}.proofs" for name in ("plain", "strict", "silent", "told")]
         self.write("zone", "\n".join(zone) + "\n")
         self.write("tsig", f"hmac-sha256:acme:{SECRET}\n")
