@@ -513,7 +513,7 @@ let shells: [Target] = [
         "SwarmCommands",
         [
             "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand", "Applications",
-            "Access", "StackClient", "AccessSchema", "SourceSchema",
+            "Access", "StackClient", "AccessSchema", "SourceSchema", "TestSupport",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,
         ]),
