@@ -25,7 +25,7 @@ enum DashboardPeople: Hashable {
     private struct Link: Codable {
         var secret: String?
         var until: String?
-        /// Nil if the page's own address is all that is known.
+        /// Nil unless the dashboard is enabled.
         var base: String?
         var warnings: [String]
     }

@@ -11,7 +11,11 @@ const passwordInput = (name, autocomplete) => element("input", {name, type: "pas
 const codeInput = () => plainInput("Code", {required: true, inputMode: "numeric", autocomplete: "one-time-code"});
 
 function showLink(name, {secret, until, base, warnings}) {
-  const input = plainInput("link", {readOnly: true, value: `${base ?? location.origin}/#welcome=${secret}`, onfocus: () => input.select()});
+  // The address that has led here is the best one, unless it works only on this machine or in this browser.
+  const isShared = cluster.hasLogin && !/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
+  const value = `${!isShared && base || location.origin}/#welcome=${secret}`;
+  if (!isShared && !base) warnings.push("Others cannot open this address. Run `swarmctl dashboard enable`, and make a new link.");
+  const input = plainInput("link", {readOnly: true, value, onfocus: () => input.select()});
   const copy = button("Copy", () => navigator.clipboard.writeText(input.value).then(() => put(copy, "Copied"), () => input.focus()));
   copy.hidden = !navigator.clipboard;
   const node = dialog(`The link for ${name}`, "", element("form", {method: "dialog"},

@@ -35,12 +35,15 @@ struct UserCommand: AsyncParsableCommand {
         let answer = try await engine.changeUser(name, change, verb)
         for warning in answer.Warnings { Console.error("WARNING: \(warning)") }
         if let secret = answer.LinkSecret {
+            if dashboard == nil {
+                Console.error(
+                    "WARNING: put your dashboard's address in place of DASHBOARD. If you have none, run "
+                        + "`swarmctl dashboard enable`")
+            }
             let link = AccessJSON.PasswordLink.url(base: dashboard ?? "https://DASHBOARD", secret: secret)
             if isQuiet { return Console.line(link) }
             Console.line("To choose a password as \(name), open this link:\n\n    \(link)\n")
-            return Console.error(
-                "The link works once, until \(answer.User.LinkUntil ?? "it expires"). It needs `swarmctl dashboard enable`."
-            )
+            return Console.error("The link works once, until \(answer.User.LinkUntil ?? "it expires").")
         }
         guard let invitation = answer.Invitation else { return Console.line(name) }
         if isQuiet { return Console.line(invitation) }

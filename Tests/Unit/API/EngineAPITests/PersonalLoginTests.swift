@@ -131,7 +131,7 @@ struct GuessLimitTests {
         let state = Mutex((running: 0, most: 0, isHeld: true))
         let refusals = await withTaskGroup(of: Bool.self) { group in
             for _ in 0..<UserLimits.waitingHashes + 3 {
-                group.addTask {
+                group.addTask { @Sendable in
                     let done: Void? = try? await queue.run {
                         state.withLock { $0 = ($0.running + 1, max($0.most, $0.running + 1), $0.isHeld) }
                         while state.withLock({ $0.isHeld }) { usleep(1000) }
