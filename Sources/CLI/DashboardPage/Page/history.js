@@ -1,6 +1,6 @@
 // The list of stacks, and a stack's source, deployments, previews, revisions and activity.
 /* global act, addressList, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
-   isTroubled, mayDeploy, problemMood, put, read, repeat, rowButton, section, serviceMood, stackAddress, table */
+   followRepository, isAdmin, isTroubled, mayDeploy, onlyIf, problemMood, put, read, repeat, rowButton, section, serviceMood, stackAddress, table */
 /* exported stacksView, sourcePart, deploymentsTab, historyTab, removeStack */
 "use strict";
 const storySeconds = 5;
@@ -54,7 +54,7 @@ function stacksView(closed) {
     show();
   }, error => put(problem, `Cannot list the stacks' sources and addresses: ${error.message}`)));
   return {
-    parts: [heading("Stacks", ...deployLink()), list, problem],
+    parts: [heading("Stacks", ...onlyIf(isAdmin(), () => button("From git", followRepository)), ...deployLink()), list, problem],
     show(cluster) {
       ({services, inMaintenance} = cluster);
       show();
