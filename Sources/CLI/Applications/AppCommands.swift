@@ -55,7 +55,7 @@ struct AppShow: AsyncParsableCommand {
 
     func run() async throws {
         let app = try Application(application, in: try await source.open(), Application.Choices())
-        (app.lines + Application.section("Access to the machine", app.hostAccess)).forEach(Console.row)
+        (app.lines + app.warnings + Application.section("Access to the machine", app.hostAccess)).forEach(Console.row)
     }
 }
 

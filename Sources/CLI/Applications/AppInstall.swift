@@ -90,9 +90,10 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             kept = try await KeptDeployment(current, engine) { $0 = policy }
             app.doorLogin.forEach(Console.row)
         }
-        do { try await kept.deployment.runInterruptibly { await kept.run() } } catch {
+        do { try await kept.deployment.runInterruptibly { await kept.run() } } catch let error as CommandFailure {
             // Passwords that no data depends on would only be in the way of the next attempt.
-            if let now = try? await KeptStack(app.name, engine), !now.hasServices, now.exportNotes != nil {
+            let now = error.isLeftToLeader || error.disconnection != nil ? nil : try? await KeptStack(app.name, engine)
+            if let now, !now.hasServices, now.exportNotes != nil {
                 _ = try? await engine.storeVariables(
                     ofStack: app.name, setting: [:], removing: Array(app.variables.keys))
             }

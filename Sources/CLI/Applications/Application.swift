@@ -123,8 +123,10 @@ package struct Application {
         return title + plan.lines + Self.section("Variables", settings.sorted())
             + Self.section(
                 "Passwords that the template spells out, so that everybody knows them", Set(spelledOut).sorted())
-            + Self.section("Notes", WarningSummary.lines(plan.warnings))
     }
+
+    /// A deployment prints these itself.
+    package var warnings: [String] { Self.section("Warnings", WarningSummary.lines(plan.warnings)) }
 
     static func section(_ title: String, _ lines: [String]) -> [String] {
         lines.isEmpty ? [] : [title + ":"] + lines.map { "  " + $0 }

@@ -44,17 +44,15 @@ struct DashboardApps: Hashable, Decodable {
             return try .json(List(origin: all.origin, warning: all.warning, entries: all.entries()))
         }
         let app = try Application(id, in: all, choices)
-        var offer = Offer(name: app.name, lines: app.lines, hostAccess: app.hostAccess, needsHost: app.needsHost)
+        var offer = Offer(
+            name: app.name, lines: app.lines + app.warnings, hostAccess: app.hostAccess, needsHost: app.needsHost)
         guard let accepted else { return try .json(offer) }
         try app.checkChoices()
         if let open = offer.hostAccess.first(where: { !accepted.contains($0) }) {
             throw CommandFailure("you have not agreed to this access to the machine: \(open)")
         }
-        if try await app.hasLeftData(seat.engine) {
-            throw CommandFailure(
-                "the removed stack \(app.name) has left data that new passwords would not fit: choose another name, or "
-                    + "deploy its last files again with `swarmctl app install \(id) --name \(app.name)`")
-        }
+        // Without texts, the page opens the last files of the removed stack.
+        if try await app.hasLeftData(seat.engine) { return try .json(offer) }
         (offer.compose, offer.files, offer.variables, offer.lines) = (
             app.compose, app.files, app.variables, app.doorLogin
         )

@@ -55,7 +55,7 @@ struct WrittenBinds {
             if !bind.isReadOnly {
                 let names = paths.map(project.name).joined(separator: ", ")
                 diagnostics.warn(
-                    "the editor's files are mounted read-only: \(names)", at: item.place, cause: .hint)
+                    "bound writable, but kept files are mounted read-only: \(names)", at: item.place, cause: .hint)
             }
             if paths == [bind.path] { continue }
             // The folder holds data too if a service may write there. Otherwise it only hides the image's files.

@@ -1,5 +1,5 @@
 // The gallery of applications. A catalogue's texts are a stranger's, and its logos are not shown.
-/* global box, command, commandLine, deploysAny, element, heading, link, openEditor, plainInput, post, put */
+/* global box, command, commandLine, deploysAny, element, heading, link, openEditor, plainInput, post, put, say */
 /* exported appsView */
 "use strict";
 // The first request fetches the catalogue.
@@ -53,7 +53,11 @@ function applicationForm(id, request, state, tell, fail) {
   stack.onchange = host.onchange = protects.onchange = () => look().catch(fail);
   form.onsubmit = event => {
     event.preventDefault();
-    request({id, choices: choices(), accepted: asked}).then(offer => openEditor({...offer, notes: offer.lines, isTemplate: true}), fail);
+    request({id, choices: choices(), accepted: asked}).then(offer => {
+      if (offer.compose) return openEditor({...offer, notes: offer.lines, isTemplate: true});
+      say(`The removed stack ${offer.name} has left data that new passwords would not fit, so these are its last files.`);
+      location.hash = `#/deploy/${offer.name}`;
+    }, fail);
   };
   look().catch(fail);
   return form;
