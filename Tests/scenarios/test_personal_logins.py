@@ -29,6 +29,8 @@ class Session:
 
 
 class LoginCase(LabCase):
+    prefix = "10.213.42"
+
     def invite(self, *words: str) -> str:
         """Returns the link's secret, once all managers know it."""
         link = self.swarmctl("user", *words, "--browser", "-q").text
@@ -52,7 +54,7 @@ class LoginCase(LabCase):
         process = self.begin(node, request)
         return Session(node, process, json.loads(process.stdout.readline()))
 
-    def at_once(self, *attempts: tuple[str, dict]) -> list[dict]:
+    def together(self, *attempts: tuple[str, dict]) -> list[dict]:
         processes = [self.begin(node, request) for node, request in attempts]
         return [json.loads(process.stdout.readline()) for process in processes]
 
@@ -78,7 +80,7 @@ class PersonalLogins(LoginCase):
     def test_a_link_works_once_and_gives_the_rights_of_its_user(self) -> None:
         secret = self.invite("add", self.name, "--view", "shop")
         self.assertIn("needs 15", self.log_in(Link=secret, Password="too short").answer["Refusal"])
-        answers = self.at_once(*((node, {"Link": secret, "Password": PASSWORD}) for node in ("n1", "n2", "n1", "n2")))
+        answers = self.together(*((node, {"Link": secret, "Password": PASSWORD}) for node in ("n1", "n2", "n1", "n2")))
         self.assertEqual(sum("Socket" in answer for answer in answers), 1, answers)
         session = self.log_in("n2", Name=self.name.upper(), Password=PASSWORD, Origin="192.0.2.42")
         self.assertEqual(self.within(session, "whoami").text, f"{self.name}: view shop")
@@ -123,7 +125,7 @@ class PersonalLogins(LoginCase):
         request = {"Name": self.name, "Password": PASSWORD, "Origin": "192.0.2.43"}
         self.assertTrue(self.log_in(**request).answer["NeedsCode"])
         request["Code"] = self.code(now + 30)
-        answers = self.at_once(*((node, request) for node in ("n1", "n2", "n1", "n2")))
+        answers = self.together(*((node, request) for node in ("n1", "n2", "n1", "n2")))
         self.assertEqual(sum("Socket" in answer for answer in answers), 1, answers)
         self.kill("n1")
         self.start("n1")
@@ -134,7 +136,7 @@ class PersonalLogins(LoginCase):
         browser = self.welcome("--view", "shop").answer["Browser"]
 
         def guesses(name: str, address: str) -> int:
-            answers = self.at_once(*[("n1", {"Name": name, "Password": "wrong", "Origin": address})] * 11)
+            answers = self.together(*[("n1", {"Name": name, "Password": "wrong", "Origin": address})] * 11)
             self.assertTrue(all(answer == {"Refusal": WRONG} or answer["RetryInSeconds"] > 0 for answer in answers))
             return answers.count({"Refusal": WRONG})
 
