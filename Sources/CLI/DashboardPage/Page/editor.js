@@ -40,7 +40,7 @@ function onEnter(fields, action) {
   for (const field of fields) field.onkeydown = event => { if (event.key === "Enter") { event.preventDefault(); action.click(); } };
 }
 
-const plainInput = properties => element("input", {spellcheck: false, autocomplete: "off", autocapitalize: "off", ...properties});
+const editorInput = properties => element("input", {spellcheck: false, autocomplete: "off", autocapitalize: "off", ...properties});
 const modeOf = name => /\.ya?ml$/.test(name) ? "yaml" : /(^|\.)(env|ini|properties)$/.test(name) ? "properties" : "null";
 
 // One CodeMirror for all files of a stack. `open` fills it, once the library is loaded.
@@ -49,7 +49,7 @@ function fileEditor(onChange) {
   const files = new Map(), removed = new Set();
   let mirror = null, shown = "", first = "", takesFiles = false, wanted = [], unmark = () => {};
   const tabs = element("div", {className: "controls switch", role: "group", ariaLabel: "Files"}), place = box("code");
-  const newName = plainInput({name: "file", placeholder: "nginx.conf", ariaLabel: "Name of a new file"}), missing = box("controls");
+  const newName = editorInput({name: "file", placeholder: "nginx.conf", ariaLabel: "Name of a new file"}), missing = box("controls");
   const add = button("Add a file", () => { create(newName.value.trim().replace(/^(\.\/)+/, "")); newName.value = ""; });
   const remove = button("Remove this file", () => {
     files.delete(shown);
@@ -148,7 +148,7 @@ function variableFields(given = {}) {
   const filled = () => listed.filter(({name, node}) => node.input.value || given[name] === "" && !node.isStored);
   function fieldOf(name) {
     // A compose file's folder is `.` here.
-    const input = plainInput({ariaLabel: name, value: Object.hasOwn(given, name) ? given[name] : name === "PWD" ? "." : ""});
+    const input = editorInput({ariaLabel: name, value: Object.hasOwn(given, name) ? given[name] : name === "PWD" ? "." : ""});
     input.dataset.variable = name;
     const generate = rowButton("Generate", name, () => {
       input.value = newPassword();
@@ -186,8 +186,8 @@ function variableFields(given = {}) {
 
 // `text` returns the compose file for the server, which writes `x-http` into it.
 function domainFields(text, files) {
-  const service = element("select", {name: "service"}), host = plainInput({name: "domain", placeholder: "shop.example.com", inputMode: "url"});
-  const port = plainInput({name: "port", placeholder: "automatic", inputMode: "numeric"}), problem = element("p", {className: "bad", role: "alert"});
+  const service = element("select", {name: "service"}), host = editorInput({name: "domain", placeholder: "shop.example.com", inputMode: "url"});
+  const port = editorInput({name: "port", placeholder: "automatic", inputMode: "numeric"}), problem = element("p", {className: "bad", role: "alert"});
   const add = button("Add the domain", async () => {
     const asked = text(), number = port.value.trim() ? Number(port.value) : undefined;
     try {
