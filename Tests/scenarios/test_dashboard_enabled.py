@@ -3,15 +3,18 @@
 import hashlib
 import json
 import re
+import shutil
 import socket
 import ssl
 import subprocess
+import unittest
 from pathlib import Path
 from typing import NamedTuple
 
 from harness import IMAGE, eventually, slow
 from harness.network_checks import SERVER, NetworkCase
 from test_acme import ACMECase
+from test_dashboard import BROWSER, PICTURES, SCRIPTS
 
 PASSWORD = "a purple otter reads maps"
 HOST = "shop.lab.test"
@@ -82,7 +85,7 @@ class DashboardAtAPort(NetworkCase):
         self.assertEqual(self.visitor("eve").use_link(enabled.stdout), 403)
         again = self.swarmctl("dashboard", "enable")
         self.assertNotIn("#welcome", again.output)
-        self.assertIn(self.fingerprint(), enabled.stderr)
+        self.assertIn(self.fingerprint(), again.stderr)
         self.assertEqual(ada.name(), "admin")
         kept = ada.jar.read_text()
         self.assertEqual(ada.ask("/logout", {}).status, 200)
@@ -118,7 +121,7 @@ class DashboardAtAPort(NetworkCase):
         self.assertEqual(self.fingerprint(), fingerprint)
 
     def test_it_moves_with_an_own_certificate_and_is_disabled(self) -> None:
-        request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=own -keyout key -out crt"
+        request = "openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=own -keyout key -out crt"
         self.execute(*request.split(), "-addext", f"subjectAltName=IP:{self.bed.address('n1')}")
         self.swarmctl("dashboard", "enable", "--port", 4103, "--tls-cert", "crt", "--tls-key", "key")
         ada = Visitor(self, "ada", self.visitor("ada", 4103).url, "--cacert", "crt")
@@ -165,8 +168,8 @@ class DashboardAtTheDoor(ACMECase):
         self.becomes(lambda: self.on("n2", "ss", "-Hltn", "sport = :443").text, "")
 
     def check_that_stacks_get_nothing(self) -> None:
-        for key, value in ("path", "/app"), ("redirect-from", HOST):
-            labels = [f"--label=swarm.http={HOST if key == 'path' else 'a.lab.test'}", f"--label=swarm.http.{key}={value}"]
+        for host, key in (HOST, "path=/app"), ("a.lab.test", f"redirect-from={HOST}"):
+            labels = (f"--label=swarm.http={host}", f"--label=swarm.http.{key}")
             self.fails_with("cannot share the host name", self.swarmctl, "service", "create", "-d", *labels, IMAGE)
         self.serve("*.lab.test")
         eventually(lambda: self.assertEqual(len(self.tasks("web")), 1))
@@ -195,3 +198,28 @@ class DashboardOfThreeManagers(NetworkCase):
         command = self.command("swarmctl", "dashboard", node="n2")
         link = self.spawn(command, stderr=subprocess.STDOUT, text=True).stdout.readline().strip()
         self.execute("curl", "-sfL", "--noproxy", "*", "-b", "", "-o", "/dev/null", link)
+
+
+@slow
+@unittest.skipUnless(shutil.which("chromium") and shutil.which("oathtool"), "make client-deps")
+class LoginPages(NetworkCase):
+    def test_a_link_and_a_second_factor(self) -> None:
+        PICTURES.mkdir(parents=True, exist_ok=True)
+        self.write("password", "correct horse battery").chmod(0o600)
+        server = self.background(
+            "n1", self.lab.swarmctl, "dashboard", "--listen=127.0.0.1:4104", "--password-file", self.folder / "password")
+        eventually(lambda: self.assertIn("http://", server.output))
+        secret = self.swarmctl("user", "add", "ada", "--admin", "--browser", "-q").text.partition("#")[2]
+        key = "41" * 20
+
+        def browse(story: str, fragment: str, code_time: str = "now") -> None:
+            code = self.execute("oathtool", "--totp", "--now", code_time, key).text
+            given = {"story": story, "password": PASSWORD, "key": key, "code": code, "pictures": str(PICTURES)}
+            script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "login.js"))
+            self.on("n1", BROWSER, self.folder / story, f"http://127.0.0.1:4104/#{fragment}",
+                    input=f"const given = {json.dumps(given)};\n{script}")
+
+        browse("welcome", secret)
+        browse("spent", secret)
+        # A code works once.
+        browse("login", "/", "30 seconds")

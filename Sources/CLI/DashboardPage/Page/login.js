@@ -1,4 +1,6 @@
 // The forms that log in: with a password, with a ticket, or by choosing a password at a one-time link.
+/* global ask, cluster, get, link, look, post, put, read, say, summarize, view */
+/* exported askPassword, greet */
 "use strict";
 const needsCode = 428;
 // The name under which password managers have saved the shared password.
