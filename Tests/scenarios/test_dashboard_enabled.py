@@ -193,8 +193,7 @@ class DashboardOfThreeManagers(NetworkCase):
         self.assertEqual([ada.name(node) for node in self.nodes], ["admin"] * 3)
         self.crash_node("n1")
         login = {"name": "admin", "password": PASSWORD}
-        self.becomes(lambda: ada.ask("/login", login, node="n2").status, 200, seconds=90)
-        self.assertEqual(ada.name("n3"), "admin")
+        self.becomes(lambda: (ada.ask("/login", login, node="n2").status, ada.name("n3")), (200, "admin"), seconds=90)
         command = self.command("swarmctl", "dashboard", node="n2")
         link = self.spawn(command, stderr=subprocess.STDOUT, text=True).stdout.readline().strip()
         self.execute("curl", "-sfL", "--noproxy", "*", "-b", "", "-o", "/dev/null", link)

@@ -69,7 +69,7 @@ package struct DashboardEnable: ClusterCommand {
         let link = AccessJSON.PasswordLink.url(base: address, secret: answer.LinkSecret ?? "")
         Console.line("The dashboard is at \(address). To choose the password of \(invitation.name), open this link:")
         Console.line("\n    \(link)\n")
-        Console.error("The link works once, until \(answer.User.LinkUntil ?? "it expires").")
+        Console.error("The link works once, within \(AccessJSON.UserChange.usualSeconds / 3600) hours.")
     }
 
     /// The user who gets a link, and whether to `create` or `update` it; nil if an administrator can log in already.
