@@ -43,6 +43,10 @@ def replacements():
     return files
 
 
+def described(details):
+    return details.get("exception", {}).get("description") or details["text"]
+
+
 class Browser:
     """Speaks Chrome's DevTools protocol: JSON messages that end with a zero byte."""
 
@@ -62,6 +66,8 @@ class Browser:
         for end in (ends[0], ends[3]):
             os.close(end)
         self.rest, self.number = b"", 0
+        # The exceptions that the page's scripts have not caught.
+        self.faults = []
 
     def ask(self, method, session=None, **parameters):
         answer = self.answer(method, session, parameters)
@@ -117,6 +123,8 @@ class Browser:
                 return answer
             if answer.get("method") == "Runtime.bindingCalled":
                 self.serve(session, **json.loads(answer["params"]["payload"]))
+            if answer.get("method") == "Runtime.exceptionThrown":
+                self.faults.append(described(answer["params"]["exceptionDetails"]))
             if answer.get("method") == "Fetch.requestPaused":
                 self.replace(session, answer["params"])
 
@@ -134,14 +142,16 @@ def main():
         if browser.files:
             kinds = ["Document", "Script", "Stylesheet"]
             browser.ask("Fetch.enable", session, patterns=[{"resourceType": kind, "requestStage": "Response"} for kind in kinds])
+        browser.ask("Runtime.enable", session)
         browser.ask("Page.navigate", session, url=link)
         browser.wait_for_page(session)
+        if browser.faults:
+            sys.exit("browser.py: the page's scripts fail to load: " + "\n".join(browser.faults))
         browser.ask("Runtime.addBinding", session, name="callDevTools")
         script = f"(async () => {{ {DEV_TOOLS} {sys.stdin.read()} }})()"
         result = browser.ask("Runtime.evaluate", session, expression=script, awaitPromise=True, returnByValue=True)
         if "exceptionDetails" in result:
-            details = result["exceptionDetails"]
-            sys.exit(details.get("exception", {}).get("description") or details["text"])
+            sys.exit(described(result["exceptionDetails"]))
         print(result["result"].get("value", ""))
     finally:
         browser.process.kill()

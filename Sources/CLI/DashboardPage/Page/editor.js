@@ -98,12 +98,16 @@ function fileEditor(onChange) {
         const doc = CodeMirror.Doc(text, name === first ? "yaml" : modeOf(name)), isKept = name === first || name in (source.files ?? {});
         files.set(name, {doc, isKept, opened: doc.getValue(), deployed: isDeployed && isKept ? doc.getValue() : undefined});
       }
-      let isLeaving = false;
-      const indent = action => () => isLeaving ? CodeMirror.Pass : mirror.execCommand(action);
       mirror = CodeMirror(place, {value: files.get(first).doc, lineNumbers: true, indentUnit: 2, tabSize: 2, extraKeys: {
-        Esc() { isLeaving = true; }, "Shift-Tab": indent("indentLess"),
-        Tab: () => indent(mirror.somethingSelected() ? "indentMore" : "insertSoftTab")()}});
-      for (const event of ["blur", "change"]) mirror.on(event, () => { isLeaving = false; });
+        Tab: () => mirror.execCommand(mirror.somethingSelected() ? "indentMore" : "insertSoftTab"), "Shift-Tab": "indentLess"}});
+      // Tab moves the focus as usual after Escape, and until another key has been pressed here.
+      let isLeaving = true;
+      mirror.on("keydown", (_, event) => {
+        if (event.key === "Tab") event.codemirrorIgnore = isLeaving;
+        else if (event.key !== "Shift") isLeaving = event.key === "Escape";
+      });
+      mirror.on("blur", () => { isLeaving = true; });
+      for (const event of ["mousedown", "inputRead"]) mirror.on(event, () => { isLeaving = false; });
       mirror.on("change", () => { unmark(); show(); onChange(); });
       turnTo(first);
     },
