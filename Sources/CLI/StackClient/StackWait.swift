@@ -26,6 +26,8 @@ struct StackWait {
     var formerTasks: Set<String> = []
     /// See ``StackWatch/watchesRollbacks``.
     var watchesRollbacks = false
+    /// False after a failure, which a list of running tasks would seem to contradict.
+    var listsTasks = true
 
     func run() async throws {
         var own = self
@@ -81,7 +83,7 @@ struct StackWait {
                 for warning in progress.services.compactMap(\.progress.portWarning) + findings {
                     engine.output.warning(warning)
                 }
-                if !options.quiet { try await report(progress, after: .now - (beginning ?? start)) }
+                if !options.quiet, listsTasks { try await report(progress, after: .now - (beginning ?? start)) }
                 return
             }
             await mistakes.show(open.map(\.facts), tasks: look.tasks, printer, engine)

@@ -206,8 +206,10 @@ struct ClientEnding {
             journal.requested = try await StackSnapshot(at: plan.name, engine).requested
             let awaited = journal.requested.filter { !journal.scope.neighbours.contains($0.value.spec.Name ?? "") }
             if awaited.isEmpty { break }
-            try await StackWait(engine: engine, stack: plan.name, options: policy.rollbackWait, requested: awaited)
-                .run()
+            try await StackWait(
+                engine: engine, stack: plan.name, options: policy.rollbackWait, requested: awaited, listsTasks: false
+            )
+            .run()
         case .removeCreatedObjects:
             // A service that another command has changed meanwhile may use them.
             let used = Set(journal.requested.values.flatMap { objects.used(by: $0.spec) })

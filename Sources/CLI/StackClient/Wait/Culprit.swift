@@ -20,6 +20,7 @@ package struct Culprit {
 
     let task: Docker.Task
     let suspicion: Suspicion
+    let upgradesDatabase: Bool
 
     /// Nil if no program of this change has run, for example because its image cannot be pulled.
     ///
@@ -55,6 +56,7 @@ package struct Culprit {
         guard let found = newestFirst.min(by: { $0.suspicion < $1.suspicion }) else { return nil }
         task = found.task
         suspicion = found.suspicion
+        upgradesDatabase = MistakeNotices.upgradesDatabase(tasks)
     }
 
     /// Chooses among the culprits of several services. Tasks that are only late may wait for one that has failed.

@@ -55,8 +55,12 @@ extension EngineClient {
         -> CommandFailure
     {
         var failure = failure
-        for task in Culprit.shown(of: culprits).map(\.task) {
-            failure.message += await lastWords(of: task, blamesSettings: blamesSettings).map { "\n" + $0 }.joined()
+        var offered: Set<String> = []
+        for culprit in Culprit.shown(of: culprits) {
+            let task = culprit.task
+            let remedies = task.remedies(blamesSettings: blamesSettings, upgradesDatabase: culprit.upgradesDatabase)
+            let lines = await excerpt(of: task) + remedies.filter { offered.insert($0).inserted }
+            failure.message += lines.map { "\n" + $0 }.joined()
         }
         return failure
     }
@@ -72,25 +76,13 @@ extension EngineClient {
     }
 
     /// The end of a task's log under a heading.
-    private func excerpt(of task: Docker.Task) async -> [String] {
+    func excerpt(of task: Docker.Task) async -> [String] {
         // Node.js, Java and .NET print the error before its stack, so only the top frame of each stack is kept.
         func isFrame(_ line: String) -> Bool { line.first?.isWhitespace == true && line.stripped.hasPrefix("at ") }
         let all: [String] = await lastLines(of: task)
         let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
         let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
         return log.isEmpty ? [] : ["The last lines of \(task.place):"] + log
-    }
-
-    /// The end of a task's log under a heading, and the remedy for its failure.
-    ///
-    /// - Parameter blamesSettings: false if the task's data has changed, and not its spec.
-    func lastWords(of task: Docker.Task, blamesSettings: Bool = true) async -> [String] {
-        let log = await excerpt(of: task)
-        // A measured cause replaces the usual remedy for a crash or a failed check.
-        let isExplained = task.Status.cause == .outOfMemory || task.Status.knownCause == .missingCheck
-        if !isExplained, !task.findings(among: .limits).isEmpty { return log + task.findings(among: .limits) }
-        if !blamesSettings, task.Status.cause == .nonZeroExit || task.Status.cause == .portClosed { return log }
-        return log + (task.remedy.map { [$0] } ?? [])
     }
 
     private func lastLines(of task: Docker.Task) async -> [String] {
@@ -113,6 +105,20 @@ extension Docker.Task {
         return TaskFindings(names: Status.ContainerStatus?.Findings ?? []).intersection(kinds)
             .texts(memoryBytes: limits?.MemoryBytes ?? 0, pids: limits?.Pids ?? 0, startTime: startTime)
             .map { "\(place): \($0)." }
+    }
+
+    /// What to do about its failure.
+    ///
+    /// - Parameter blamesSettings: false if the task's data has changed, and not its spec.
+    func remedies(blamesSettings: Bool, upgradesDatabase: Bool) -> [String] {
+        // A measured cause replaces the usual remedy for a crash or a failed check.
+        let isExplained = Status.cause == .outOfMemory || Status.knownCause == .missingCheck
+        if !isExplained, !findings(among: .limits).isEmpty { return findings(among: .limits) }
+        if !blamesSettings, Status.cause == .nonZeroExit || Status.cause == .portClosed { return [] }
+        if upgradesDatabase, Status.cause == .nonZeroExit, JobIteration == nil {
+            return ["If its new image cannot read the data, keep the former one, and upgrade with a dump."]
+        }
+        return remedy.map { [$0] } ?? []
     }
 
     /// Nil for a job's task, and where the node's error has the remedy, as for ports.

@@ -18,7 +18,7 @@ package struct MistakeNotices {
     package init(blamesSettings: Bool = true) { self.blamesSettings = blamesSettings }
 
     /// Whether a service's tasks run a known database, from more than one image.
-    private static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
+    static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
         let specs = tasks.compactMap { $0.Spec.ContainerSpec }
         guard Set(specs.compactMap { $0.Image }).count > 1 else { return false }
         return specs.contains { spec in
@@ -65,7 +65,9 @@ package struct MistakeNotices {
         for notice in watch.notices(about: services, at: .now - start, date: LocalTime.now) {
             guard let task = tasks.first(where: { $0.ID == notice.task }) else { continue }
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
-            let lines = await engine.lastWords(of: task, blamesSettings: blamesSettings)
+            let isUpgrade = Self.upgradesDatabase(tasks.filter { $0.ServiceID == task.ServiceID })
+            let remedies = task.remedies(blamesSettings: blamesSettings, upgradesDatabase: isUpgrade)
+            let lines = await engine.excerpt(of: task) + remedies.filter { !namedFindings.contains($0) }
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }
