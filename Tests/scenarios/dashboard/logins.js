@@ -52,7 +52,7 @@ const digest = hex(await crypto.subtle.digest("SHA-256", new TextEncoder().encod
 if (digest !== "a402a42f7a4d8cd6fc2ea592818ae5dd65bf0c5954f660a3e504add47aff2ea4") throw new Error("the QR code is wrong");
 
 await post("login", {name: given.name, password: given.password});
-location.hash = "#/settings";
+location.hash = "#/settings/users";
 const first = await invite("eve", "shop, blog*", "user add eve --deploy shop --deploy 'blog*' --browser");
 await press("New link eve");
 await press("Make the link");
