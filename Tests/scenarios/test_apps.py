@@ -26,6 +26,7 @@ services:
     stop_signal: KILL
     command: httpd -f -p 8000 -h /site
     env_file: .env
+    environment: [TITLE]
     ports:
       - 8000
     deploy: {{update_config: {{monitor: 100ms}}}}
@@ -54,7 +55,7 @@ content = "key=${key} $HOME"
 """
 
 
-def template(name: str, compose: str = SITE, settings: str = SETTINGS, **meta: str) -> dict[str, str]:
+def template(name: str, compose: str = SITE, settings: str = SETTINGS, /, **meta: str) -> dict[str, str]:
     texts = {"docker-compose.yml": compose, "template.toml": settings, "meta.json": json.dumps(meta)}
     return {f"blueprints/{name}/{file}": text for file, text in texts.items()}
 
@@ -164,7 +165,7 @@ class Applications(CatalogueCase):
     def test_fetched_catalogue_works_without_a_network(self) -> None:
         forge = self.start_forge()
         repository = Repository(forge.folder / "templates")
-        repository.commit(template("wiki", description="first") | template("broken", settings="[variables"))
+        repository.commit(template("wiki", description="first") | template("broken", SITE, "[variables"))
         first, url = repository.git("rev-parse", "HEAD"), forge.url("templates")
 
         def offline(*words: str, **options: Any) -> Result:
@@ -257,7 +258,7 @@ class SharedCatalogue(CatalogueCase):
     budget_seconds = 900
 
     def names(self) -> list[str]:
-        return self.app("search", "-q", "--catalogue", SHARED).text.split()
+        return sorted(folder.name for folder in (SHARED / "blueprints").iterdir())
 
     def judge(self, what: str, faults: dict[str, str], share: float) -> None:
         failed = [f"{name}: {fault}" for name, fault in faults.items() if fault]

@@ -31,6 +31,7 @@ struct AppSearch: AsyncParsableCommand {
         commandName: "search", abstract: "Find applications by their names, tags and descriptions",
         discussion: "EXAMPLE: swarmctl app search wiki")
 
+    @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
     @OptionGroup var source: CatalogueOptions
     @OptionGroup var output: OutputOptions
     @Argument(help: "Words that must all occur (default: list all)") var words: [String] = []
@@ -50,6 +51,7 @@ struct AppShow: AsyncParsableCommand {
         abstract: "Show an application's images, addresses and variables, and its access to the machine",
         discussion: "EXAMPLE: swarmctl app show wordpress")
 
+    @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
     @OptionGroup var source: CatalogueOptions
     @Argument(help: "Name of the application") var application: String
 

@@ -42,10 +42,15 @@ package struct Application {
         title = ["\(entry.name ?? id) \(entry.version ?? ""): \(entry.description ?? "")", String(origin.dropFirst(2))]
         let login =
             choices.protects == true ? "admin:" + DoorPassword.hash(doorPassword, salt: TemplateValues.random(16)) : nil
-        let settings: TemplateSettings
+        let (settings, named): (TemplateSettings, [ComposeOutline.Variable])
         do {
             let text = try catalogue.text("template.toml", of: id)
-            settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:])
+            let original = try catalogue.text("docker-compose.yml", of: id)
+            // This reader also words the faults of YAML, and limits what aliases expand to.
+            named = try ComposeOutline(ComposeFile(name: "docker-compose.yml", bytes: Array(original.utf8)), dotEnv: [])
+                .variables
+            let needed = named.filter { $0.fallback == nil }.map(\.name)
+            settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:], needed: needed)
             (hosts, domains) = (Set(settings.routes.map(\.host.description)), settings.domains)
             // Dokploy serves plain HTTP by default, but the front door redirects a public name to HTTPS.
             var secure = Set(settings.routes.map(\.host).filter { !$0.isPrivate }.map(\.description))
@@ -54,7 +59,7 @@ package struct Application {
             func adapted(_ text: String) -> String {
                 text.replacing(/http:\/\/([\w.:${}-]++)/) { secure.contains(String($0.1)) ? "https://" + $0.1 : $0.0 }
             }
-            let written = adapted(try catalogue.text("docker-compose.yml", of: id)).replacing(
+            let written = adapted(original).replacing(
                 "../files", with: "./files")
             compose = origin + "\n" + (try Translation.text(of: written, settings, login: login))
             files = try settings.files.mapValues { try settings.values.resolved(adapted($0)) }
@@ -76,9 +81,8 @@ package struct Application {
             }
         } catch { throw CommandFailure("the template \(id) cannot be used: \(CommandFailure.text(of: error))") }
         needsHost = ([compose] + files.values + variables.values).contains { $0.contains(host) }
-        let named = try ComposeOutline(ComposeFile(name: id, bytes: Array(compose.utf8)), dotEnv: []).variables.map(
-            \.name)
-        if let unknown = choices.values?.keys.filter({ !settings.names.contains($0) && !named.contains($0) }).min() {
+        if let unknown = choices.values?.keys.filter({ !settings.names.contains($0) && !named.map(\.name).contains($0) }
+        ).min() {
             throw CommandFailure("\(id) has no variable \(unknown): `swarmctl app show \(id)` lists them")
         }
     }

@@ -33,6 +33,10 @@ enum HostAccess {
             let foreign = service.networks.map(\.network).filter { !own.contains($0) }
             lines += foreign.map { "service \(spec.name): it joins the network \($0), which is not the stack's" }
         }
+        // A public registry that deployers may not use gives no access, and the plan names the images.
+        let registries = refusals.filter { $0.lift?.kind == .image }.map(\.reason)
+        // Nor does a volume whose driver options are empty.
+        let harmless = hosts.map { Allowance(.host, $0) } + [Allowance(.volumeDriver, ":")]
         let all =
             refusals.map { ($0.subject, $0.reason, $0.lift) }
             + findings.map { found in
@@ -42,7 +46,7 @@ enum HostAccess {
                 )
             }
         for (subject, reason, lift) in all
-        where lift?.kind != .port && !hosts.contains(where: { lift == Allowance(.host, $0) }) {
+        where lift?.kind != .port && !registries.contains(reason) && lift.map(harmless.contains) != true {
             lines.append("\(subject): \(reason)")
         }
         return Set(lines).sorted()

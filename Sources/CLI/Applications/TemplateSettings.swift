@@ -17,7 +17,8 @@ struct TemplateSettings {
     var names: Set<String> = []
     private let host: String
 
-    init(_ text: String, stack: String, host: String, given: [String: String]) throws {
+    /// - Parameter needed: the variables that the compose file uses without a default.
+    init(_ text: String, stack: String, host: String, given: [String: String], needed: [String] = []) throws {
         let root: TOML
         do { root = try TOML(text) } catch { throw CommandFailure("template.toml: \(CommandFailure.text(of: error))") }
         (self.host, environment["APP_NAME"]) = (host, stack)
@@ -43,9 +44,11 @@ struct TemplateSettings {
         try values.define(definitions)
         for entry in entries { try addRoute(entry) }
         try readEnvironment(root["config"]?["env"], given: given.filter { !values.given.contains($0.key) })
+        // Dokploy leaves a variable empty that `env` does not pass on, even if it is a password.
+        for name in needed + given.keys where environment[name] == nil { environment[name] = values.variables[name] }
         for mount in root["config"]?["mounts"]?.items ?? [] {
             let path = try values.resolved(try values.expanded(mount["filePath"]?.text, for: "path"))
-            let names = path.pathNames.filter { $0 != "." }
+            let names = path.utf8.split(separator: UInt8(ascii: "/")).map { String(Substring($0)) }.filter { $0 != "." }
             guard !names.contains(".."), !path.utf8.contains(where: { $0 < 0x20 || $0 == UInt8(ascii: "$") }) else {
                 throw CommandFailure("its file \(path.debugDescription) is not a plain path below its own folder")
             }

@@ -17,8 +17,6 @@ struct Translation {
     static func text(of compose: String, _ settings: TemplateSettings, login: String?, isRetry: Bool = false) throws
         -> String
     {
-        // The loader's reader words faults, and limits what aliases expand to.
-        _ = try ComposeOutline(ComposeFile(name: "docker-compose.yml", bytes: Array(compose.utf8)), dotEnv: [])
         guard let root = try YAMLParser(compose).nextDocument(), let services = root["services"] else {
             throw CommandFailure("docker-compose.yml has no services")
         }
@@ -28,7 +26,7 @@ struct Translation {
         var edit = Translation(lines: compose.split(separator: "\n", omittingEmptySubsequences: false).map(String.init))
         // libyaml counts these as line breaks too.
         edit.isSound = !compose.unicodeScalars.contains { "\r\u{85}\u{2028}\u{2029}".unicodeScalars.contains($0) }
-        for (key, service) in services.pairs {
+        for (key, service) in services.pairs where !service.pairs.isEmpty {
             let ports = service["ports"]?.items ?? []
             let published = ports.filter { port in
                 let text = WrittenValue.interpolated(
@@ -37,6 +35,10 @@ struct Translation {
             }
             if published.count < ports.count {
                 edit.set("ports", of: service, to: published.map { "- " + $0.flowText })
+            }
+            // Compose leaves such a service alone once it has done its work.
+            if service["restart"] == nil, service["deploy"]?["restart_policy"] == nil, service["extends"] == nil {
+                edit.add(["restart: on-failure"], to: service)
             }
             // In Dokploy, all services of a template share a network besides their own.
             if let own = service["networks"], own.text == nil, !own.flowText.contains("default"),
@@ -74,15 +76,18 @@ struct Translation {
     /// - Parameter value: the lines below the key; nil removes it.
     private mutating func set(_ key: String, of mapping: YAMLNode, to value: [String]?) {
         if mapping.isFlow || mapping.anchor != nil || mapping[key]?.hasAnchor == true { isSound = false }
-        let indent = String(repeating: " ", count: (mapping.pairs.first?.key.mark.column ?? 1) - 1)
         for (name, old) in mapping.pairs where name.text == key {
             for line in lines.indices.clamped(to: name.mark.line - 1..<max(name.mark.line, old.lastLine)) {
-                lines[line] = indent + "# " + lines[line].trimmingPrefix(indent)
+                lines[line] = mapping.indent + "# " + lines[line].trimmingPrefix(mapping.indent)
             }
         }
         guard let value, !value.isEmpty || mapping.merged.contains(where: { $0[key] != nil }) else { return }
-        let new = [key + (value.isEmpty ? ": []" : ":")] + value.map { "  " + $0 }
-        additions[mapping.lastLine, default: []] += new.map { indent + $0 }
+        add([key + (value.isEmpty ? ": []" : ":")] + value.map { "  " + $0 }, to: mapping)
+    }
+
+    private mutating func add(_ new: [String], to mapping: YAMLNode) {
+        if mapping.isFlow || mapping.anchor != nil { isSound = false }
+        additions[mapping.lastLine, default: []] += new.map { mapping.indent + $0 }
     }
 }
 
@@ -91,6 +96,7 @@ extension YAMLNode {
         if case .mapping(let all) = content { all } else { [] }
     }
     fileprivate var items: [YAMLNode] { if case .sequence(let all) = content { all } else { [] } }
+    fileprivate var indent: String { String(repeating: " ", count: (pairs.first?.key.mark.column ?? 1) - 1) }
     fileprivate var lastLine: Int { end.column == 1 ? end.line - 1 : end.line }
     fileprivate var hasAnchor: Bool { anchor != nil || (items + pairs.map(\.value)).contains(where: \.hasAnchor) }
     fileprivate var merged: [YAMLNode] { pairs.filter { $0.key.text == "<<" }.flatMap { [$1] + $1.items } }

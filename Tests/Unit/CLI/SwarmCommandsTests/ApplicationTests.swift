@@ -121,6 +121,13 @@ import Testing
         #expect(try await !application("", Self.web + "    \(setting)\n").hostAccess.isEmpty)
     }
 
+    @Test func `A service that ends stays complete, and gets a password that env forgets`() async throws {
+        let compose = "services:\n  web:\n    image: registry.example.com/web\n    command: run $key\n"
+        let app = try await application("[variables]\nkey = '${password}'", compose)
+        #expect(app.compose.contains("restart: on-failure") && app.hostAccess.isEmpty)
+        #expect(app.plan.services[0].spec.task.container.arguments == ["run", app.variables["key"]])
+    }
+
     @Test func `Fixed names become the stack's, and need no consent`() async throws {
         let app = try await application(
             "",
@@ -159,6 +166,8 @@ import Testing
             guard let read = try? TemplateSettings(texts[0], stack: "app", host: "a.test", given: [:]) else { return }
             #expect(read.routes.allSatisfy { $0.host.description.hasSuffix("a.test") }, "seed \(seed)")
             #expect(read.files.keys.allSatisfy { !$0.split(separator: "/").contains("..") }, "seed \(seed)")
+            let file = ComposeFile(name: "file", bytes: Array(texts[1].utf8))
+            guard (try? ComposeOutline(file, dotEnv: [])) != nil else { return }
             _ = try? Translation.text(of: texts[1], read, login: nil)
         }
     }
