@@ -14,7 +14,7 @@ function appsView(closed, id) {
   const fail = error => tell(error.message, "bad");
   if (id) return {parts: [heading(id, link("All apps", "#/apps")), applicationForm(id, request, state, tell, fail)]};
 
-  const search = plainInput({type: "search", placeholder: "Search", ariaLabel: "Search"}), gallery = box("gallery");
+  const search = plainInput("search", {type: "search", placeholder: "Search", ariaLabel: "Search"}), gallery = box("gallery");
   request({}).then(({origin, warning, entries}) => {
     search.oninput = () => {
       const words = search.value.toLowerCase().split(/\s+/);
@@ -29,7 +29,7 @@ function appsView(closed, id) {
 }
 
 function applicationForm(id, request, state, tell, fail) {
-  const stack = plainInput({name: "stack", required: true}), host = plainInput({name: "host", placeholder: "app.example.com"});
+  const stack = plainInput("stack", {required: true}), host = plainInput("host", {placeholder: "app.example.com"});
   const protects = element("input", {name: "protect", type: "checkbox"}), plan = element("pre", {className: "output", tabIndex: 0});
   const access = box(""), line = commandLine(), next = element("button", {className: "primary", disabled: true}, "Open in the editor");
   const address = box("", element("label", {}, "Host name", host), element("label", {className: "tick"}, protects,
