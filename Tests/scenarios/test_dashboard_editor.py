@@ -92,14 +92,14 @@ class EditorInTheDashboard(LabCase):
         self.becomes(self.visit, "first")
         self.assertRegex(password, "^[0-9a-f]{32}$")
         self.assertEqual(
-            self.swarmctl(*inside, 'echo "$PASSWORD $LEVEL $TITLE $GREETING"; echo 17 >/data/orders').text,
+            self.swarmctl(*inside, 'echo "$PASSWORD $LEVEL $TITLE $GREETING"; cat /data/app.ini && echo 17 >/data/orders').text,
             f"{password} info hello world hello")
         self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "PASSWORD")
         self.assertIn("# A comment that stays.", self.swarmctl("stack", "files", self.name).text)
         self.browse("edit")
         self.becomes(lambda: self.tasks(f"{self.name}_web"), [])
         self.browse("start")
-        self.becomes(self.visit, "second")
+        self.becomes(self.visit, "not the first")
         self.assertEqual(self.swarmctl(*inside, "echo $PASSWORD $(cat /data/orders)").text, f"{password} 17")
 
     @unittest.skipUnless(CATALOGUE.is_dir(), f"there are no other people's templates in {CATALOGUE}")

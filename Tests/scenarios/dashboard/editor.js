@@ -47,8 +47,10 @@ const stories = {
     await type("[name=file]", "./site/index.html");
     await press("Add a file");
     await paste("first");
-    await type("[name=file]", "<i id=markup>");
-    await press("Add a file");
+    for (const empty of ["data/app.ini", "<i id=markup>"]) {
+      await type("[name=file]", empty);
+      await press("Add a file");
+    }
     await press(".env");
     mirror.focus();
     await paste("GREETING=hello\n");
@@ -64,6 +66,8 @@ const stories = {
 
   async edit() {
     await devTools("Emulation.setEmulatedMedia", {features: [{name: "prefers-color-scheme", value: "dark"}]});
+    // On a phone, CodeMirror takes its input in another way.
+    await devTools("Emulation.setUserAgentOverride", {userAgent: "Mozilla/5.0 (Linux; Android 14) Chrome/130.0 Mobile"});
     await press("Stacks");
     await see("td a", `http://${stack}.test`);
     await shoot("stacks");
@@ -75,7 +79,13 @@ const stories = {
     await press("<i id=markup>");
     await press("Remove this file");
     await press("site/index.html");
-    await type("[name=compose]", "second");
+    all(".CodeMirror [contenteditable=true]")[0].focus();
+    await paste("not the ");
+    await until("the typed text", () => composeText() === "not the first");
+    await type("[name=domain]", "other.test");
+    await press("Show the difference");
+    await see("[role=status]", "has x-http already");
+    await type("[name=domain]", "");
     await press("compose.yml");
     await deployDraft("configs./www/index.html");
     await press(stack);

@@ -60,6 +60,8 @@ async function openTab(title) {
 async function shootSizes(path) {
   for (const width of [390, 1360]) {
     await devTools("Emulation.setDeviceMetricsOverride", {width, height: 900, deviceScaleFactor: 1, mobile: width < 500});
+    // CodeMirror adapts to a new size only after a delay.
+    all(".CodeMirror")[0]?.CodeMirror.refresh();
     mustFit(width);
     await devTools("Page.captureScreenshot", {}, `${path}-${width}.png`);
   }

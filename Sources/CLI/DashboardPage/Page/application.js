@@ -77,7 +77,7 @@ function stackView(closed, name) {
   const remove = button("Remove", () => removeStack(name, stack.services.length, stack.story?.source));
   const isStopped = () => stack.services.some(row => row.Stopped);
   const toggle = button("Stop", () => (isStopped() ? startStack : stopStack)(name));
-  const stopped = element("p", {className: "card banner", hidden: true}, "This stack is stopped.");
+  const stopped = element("p", {className: "card banner", role: "status"});
   const controls = onlyIf(mayDeploy(name), () =>
     [toggle, upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
   let tab = null;
@@ -107,7 +107,7 @@ function stackView(closed, name) {
       const names = new Set(stack.services.map(row => row.Name));
       stack.troubles = cluster.troubles.filter(item => item.problem?.Stack === name || item.services.some(service => names.has(service)));
       remove.hidden = toggle.hidden = !names.size;
-      stopped.hidden = !isStopped();
+      put(stopped, isStopped() ? "This stack is stopped." : "");
       put(toggle, isStopped() ? "Start" : "Stop");
       tab.show?.(stack);
     },

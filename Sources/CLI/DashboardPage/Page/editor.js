@@ -192,28 +192,28 @@ function variableFields(given = {}) {
 function domainFields(text, files) {
   const service = element("select", {name: "service"}), host = editorInput({name: "domain", placeholder: "shop.example.com", inputMode: "url"});
   const port = editorInput({name: "port", placeholder: "automatic", inputMode: "numeric"}), problem = element("p", {className: "bad", role: "alert"});
-  const add = button("Add the domain", async () => {
+  async function addDomain() {
     const asked = text(), number = port.value.trim() ? Number(port.value) : undefined;
-    try {
-      if (number !== undefined && !(Number.isInteger(number) && number > 0 && number < 65536)) throw new Error("A port is a number from 1 to 65535.");
-      const wish = {...asked, service: service.value, host: host.value.trim().replace(/^https?:\/\/|\/$/g, ""), port: number};
-      const edit = await (await post("editor/domain", wish)).json();
-      if (asked.compose !== text().compose) throw new Error("The text has changed meanwhile: try again.");
-      files.replace(edit.compose, edit.line);
-      host.value = port.value = "";
-      put(problem, "");
-    } catch (error) {
-      put(problem, error.message);
-      files.mark(error.message)?.();
-    }
-  });
+    put(problem, "");
+    if (number !== undefined && !(Number.isInteger(number) && number > 0 && number < 65536)) throw new Error("A port is a number from 1 to 65535.");
+    const wish = {...asked, service: service.value, host: host.value.trim().replace(/^https?:\/\/|\/$/g, ""), port: number};
+    const edit = await (await post("editor/domain", wish)).json();
+    if (asked.compose !== text().compose) throw new Error("The text has changed meanwhile: try again.");
+    files.replace(edit.compose, edit.line);
+    host.value = port.value = "";
+  }
+  const add = button("Add the domain", () => addDomain().catch(error => { put(problem, error.message); files.mark(error.message)?.(); }));
   onEnter([host, port], add);
   const part = element("section", {className: "card", ariaLabel: "Domain", hidden: true}, element("h2", {}, "Domain"),
     box("domain", ...[["Service", service], ["Host name", host], ["Container's port", port]].map(pair => element("label", {}, ...pair)), add), problem);
   // These fields are no part of the draft.
   part.oninput = event => event.stopPropagation();
-  return Object.assign(part, {show(services) {
-    match(service, services, name => name, name => element("option", {}, name), () => {});
-    part.hidden = !services.length;
-  }});
+  return Object.assign(part, {
+    show(services) {
+      match(service, services, name => name, name => element("option", {}, name), () => {});
+      part.hidden = !services.length;
+    },
+    // Adds a host name that is still in its field.
+    settle: async () => host.value.trim() && addDomain(),
+  });
 }

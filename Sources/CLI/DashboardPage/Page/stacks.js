@@ -90,6 +90,7 @@ function deployView(closed, edited = "") {
   form.onsubmit = event => {
     event.preventDefault();
     working("Comparing…", async () => {
+      await domain.settle();
       await outline();
       const draft = typed(), answer = await (await post("stack/preview", draft)).json();
       output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineFakes
+import SourceSchema
 import Testing
 
 @testable import Dashboard
