@@ -114,7 +114,9 @@ class FormsInTheDashboard(HostCase):
     def test_deployer_can_use_no_form(self) -> None:
         self.swarmctl("user", "add", "-q", "ann", "--deploy", "shop")
         ticket, registry = self.swarmctl("user", "ticket", "ann").text, self.swarmctl("registry", "ls", "-q").text
-        self.browse("deployer", ticket=ticket, registry=registry, url=f"http://{self.host_address}:{PORT}/")
+        refusals = self.browse("deployer", ticket=ticket, registry=registry, url=f"http://{self.host_address}:{PORT}/")
+        for path, refusal in json.loads(refusals).items():
+            self.assertIn("administrator", refusal, path)
 
     def test_kit_moves_to_s3(self) -> None:
         storages = self.enterClassContext(Storages(self.host_address, self.folder).running())

@@ -96,7 +96,7 @@ const stories = {
   },
   async polled() {
     await openSettings("Git");
-    await see("table", "unreachable");
+    await see("table", "ssh://");
     await check("git");
     await press("Deploy key of shop");
     await press("I have added it");
@@ -147,7 +147,6 @@ const stories = {
     await see(".about", "Nothing is backed up");
   },
   async deployer() {
-    await see("h1", "Cluster");
     location.hash = "#/settings";
     await see("#view", "for administrators");
     const wishes = {
@@ -155,10 +154,12 @@ const stories = {
       "setup/receivers": {Name: "mine", URL: given.url}, "setup/images": {name: "off"}, "setup/registries/remove": {name: given.registry},
       "setup/allow": {name: "shop", hosts: ["bank.test"], ports: [], asItRuns: false},
     };
-    for (const [path, wish] of Object.entries(wishes)) if (!await refusalOf(path, wish)) throw new Error(`a deployer may use ${path}`);
+    const refusals = await Promise.all(Object.entries(wishes).map(async ([path, wish]) => [path, await refusalOf(path, wish)]));
+    return JSON.stringify(Object.fromEntries(refusals));
   },
 };
 
 await type(given.ticket ? "[name=ticket]" : "[name=password]", given.ticket ?? given.password);
 await press(given.ticket ? "Use the ticket" : "Log in");
+await see("h1", "Cluster");
 return stories[given.story]();
