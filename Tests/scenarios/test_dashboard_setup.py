@@ -36,7 +36,7 @@ volumes:
 @unittest.skipUnless(shutil.which("chromium"), "there is no chromium: make client-deps")
 @unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
 class FormsInTheDashboard(HostCase):
-    workers, budget_seconds, is_story = 1, 200, True
+    workers, budget_seconds, is_story = 1, 240, True
 
     def browse(self, story: str, **given: object) -> str:
         """Downloads go to the folder that is named after the story."""
@@ -120,12 +120,13 @@ class FormsInTheDashboard(HostCase):
 
     def test_kit_moves_to_s3(self) -> None:
         storages = self.enterClassContext(Storages(self.host_address, self.folder).running())
-        variables = " ".join(f"{name}={value}" for name, value in storages.variables.items())
-        self.write("bin/restic", f'#!/bin/sh\nexec env {variables} {shutil.which("restic")} "$@"\n').chmod(0o755)
+        proxies = " ".join(f"{name}={value}" for name, value in storages.variables.items())
+        self.write("bin/restic", f'#!/bin/sh\nexec env {proxies} {shutil.which("restic")} "$@"\n').chmod(0o755)
         for node in self.nodes:
             self.on(node, "mount", "--bind", self.folder / "bin", "/usr/local/sbin")
         self.browse("s3", certificate=storages.certificate.read_text())
         self.assertTrue(storages.sizes("kit/snapshots/"))
-        kit = "".join((self.folder / "s3/swarm.kit").read_text().split("-----")[2].split())
-        self.assertIn(b"some-key", base64.b64decode(kit))
-        self.assertNotIn(b"of-the-dashboard", base64.b64decode(kit))
+        kits = [base64.b64decode(path.read_text().split("-----")[2]) for path in self.folder.glob("s3/*.kit")]
+        variables = [json.loads(kit.splitlines()[0])["Repository"]["Env"] for kit in kits]
+        expected = [{"AWS_ACCESS_KEY_ID": f"{it}-id", "AWS_SECRET_ACCESS_KEY": f"{it}-key"} for it in ("some", "other")]
+        self.assertCountEqual(variables, expected)

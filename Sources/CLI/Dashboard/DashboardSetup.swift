@@ -212,8 +212,8 @@ extension EngineClient {
         let kit = try await draftKit(Docker.KitDraft(Repository: request))
         if let name = kit.rootLogins.first {
             throw CommandFailure(
-                "this kit would hold the SSH key with which the manager's root logs in to \(name). Change the storage to "
-                    + "give it a key of its own, or run `swarmctl kit create` on a manager")
+                "this kit would hold the SSH key with which the manager's root logs in to \(name). Change the credentials "
+                    + "to give it a key of its own, or run `swarmctl kit create` on a manager")
         }
         kit.warnOfLogins(to: output)
         if repository != nil { try await begin(kit) }

@@ -18,8 +18,8 @@ async function openSettings(part) {
 async function beginKit(fields) {
   await devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath: given.downloads});
   await openSettings("Backups");
-  await until("the kit's state", () => text(".about"));
-  await press(text(".about").includes("Nothing") ? "Set up backups" : "Change the storage");
+  await see(".about", "Nothing is backed up");
+  await press("Set up backups");
   await fill(fields);
   await typePassword(given.password);
 }
@@ -136,15 +136,21 @@ const stories = {
     await see("#notice", "Saved shop_data");
   },
   async s3() {
+    await openSettings("Backups");
+    await press("End backups");
+    await confirmWith("End backups", "swarmctl kit disable");
     await beginKit({prefix: "s3:", place: "s3.test/bucket/kit", AWS_ACCESS_KEY_ID: "some-id", AWS_SECRET_ACCESS_KEY: "some-key",
       CACert: given.certificate});
     await check("s3");
     await press("Begin and download");
     await awaitFirstBackup();
     await see(".about", "s3:s3.test/bucket/kit");
-    await press("End backups");
-    await confirmWith("End backups", "swarmctl kit disable");
-    await see(".about", "Nothing is backed up");
+    await press("Change the credentials");
+    await fill({AWS_ACCESS_KEY_ID: "other-id", AWS_SECRET_ACCESS_KEY: "other-key"});
+    await typePassword(given.password);
+    await confirmWith("Save and download", "--to s3:s3.test/bucket/kit --env-file FILE");
+    await press("Back up now");
+    await confirmWith("Back up", "swarmctl kit backup");
   },
   async deployer() {
     location.hash = "#/settings";

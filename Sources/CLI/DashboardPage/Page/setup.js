@@ -100,7 +100,8 @@ async function costOfKit() {
     + (rows.length ? " Containers pause meanwhile:" : ""), ...lines, ...warnings].join("\n");
 }
 
-function createKit(done) {
+// With the `repository` of the present kit, it replaces the credentials.
+function createKit(repository, done) {
   const kind = choiceInput("prefix", Object.fromEntries(Object.entries(storages).map(([prefix, [title]]) => [prefix, title])));
   const place = textInput("place", {required: true}), own = box("fields"), again = passwordAgain(), made = {};
   const authority = labelled("Certificate of the storage's authority", element("textarea", {name: "CACert", spellcheck: false}));
@@ -109,11 +110,13 @@ function createKit(done) {
     own.replaceChildren(...made[kind.value] ??= storageFields(kind.value));
     authority.hidden = authority.lastChild.disabled = ["", "sftp:"].includes(kind.value);
   };
+  if (repository) [kind.value, place.value] = [Object.keys(storages).findLast(prefix => repository.startsWith(prefix)), repository];
   kind.oninput();
   const locationOf = ({prefix, place}) => (place.trim().startsWith(prefix) ? "" : prefix) + place.trim();
   const variablesOf = values => Object.keys(storages[values.prefix][2]).filter(name => values[name]);
   act({
-    title: "Set up backups", verb: "Begin and download", path: "setup/kit", seconds: kitSeconds, asksCost: costOfKit,
+    title: repository ? "Change the credentials" : "Set up backups", verb: repository ? "Save and download" : "Begin and download",
+    path: "setup/kit", seconds: kitSeconds, asksCost: costOfKit,
     inputs: [["Storage", kind], ["Location", place], own,
       moreFields(labelled("Password of an existing repository", secretInput("Password"), "A new one gets a generated password."), authority),
       again.element],
@@ -153,7 +156,7 @@ function backupsPart(closed) {
     await refresh();
     put(state, answer?.lines.join("\n") ?? "");
   }
-  const create = button("", () => createKit(backUpFirst));
+  const create = button("", () => createKit(repository, repository ? refresh : backUpFirst));
   const others = [
     button("Back up now", () => act({
       title: "Back up everything", verb: "Back up", path: "setup/kit/backup", seconds: backupSeconds, done: refresh, outcome: printed,
@@ -163,7 +166,8 @@ function backupsPart(closed) {
     button("Download the kit", () => downloadKit(repository)),
     button("End backups", () => act({
       title: "End the backups", verb: "End backups", path: "setup/kit/disable", isHarmful: true, done: refresh, outcome: printed,
-      same: () => command("kit", "disable"), cost: () => "Only your kit's file then opens the saved states. Download it first if you lack it.",
+      same: () => command("kit", "disable"), cost: () => "Only your kit's file then opens the saved states: download it first if you lack it. "
+        + "You can set up backups to another storage afterwards.",
     })),
   ];
   for (const node of [list, create, ...others]) node.hidden = true;
@@ -183,7 +187,7 @@ function backupsPart(closed) {
       put(problem, error.message);
       put(notes, "");
     }
-    Object.assign(create, {hidden: false, className: repository ? "" : "primary", textContent: repository ? "Change the storage" : "Set up backups"});
+    Object.assign(create, {hidden: false, className: repository ? "" : "primary", textContent: repository ? "Change the credentials" : "Set up backups"});
   }
   refresh();
   return [section("Backups", [...others, create], about, list, state, problem, notes, commandLine(command("kit", "check")))];
