@@ -1,5 +1,5 @@
 // The clicks of scenarios/test_dashboard_first_hour.py, which names one of the stories.
-/* global all, confirmWith, devTools, given, openTab, post, press, see, shootSizes, text, type, until */
+/* global all, composeText, confirmWith, devTools, given, openTab, post, press, see, shootSizes, text, type, until */
 const editor = () => until("the editor", () => all("form.editor .CodeMirror")[0]?.CodeMirror);
 const shoot = name => shootSizes(`${given.pictures}/first-hour-${name}`);
 
@@ -28,7 +28,7 @@ const stories = {
     await type("select[name=service]", "web");
     await type("[name=domain]", given.host);
     await press("Add the domain");
-    await until("x-http in the text", async () => (await editor()).getValue().includes("x-http"));
+    await until("x-http in the text", () => composeText().includes("x-http"));
     await deployDraft();
     await press("Stacks");
     await see("table", given.host);
@@ -66,9 +66,9 @@ const stories = {
     await press("Stacks");
     await press("shop");
     await press("Edit");
-    const source = await until("the stack's text", async () => (await editor()).getValue());
+    const source = await until("the stack's text", composeText);
     if (!source.includes("# The shop")) throw new Error(`the comment is lost:\n${source}`);
-    (await editor()).setValue(source.replace("GREETING: Hello", "GREETING: Welcome"));
+    await type("[name=compose]", source.replace("GREETING: Hello", "GREETING: Welcome"));
     await deployDraft();
     // The page offers less than a user can send.
     const draft = {name: "other", compose: "services: {web: {image: 'box:1'}}", prune: false};

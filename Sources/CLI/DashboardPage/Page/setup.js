@@ -73,7 +73,7 @@ function sftpFields() {
   }, error => put(shown.firstChild, error.message));
   return [element("p", {}, "First add this new key to that user's authorized_keys on the server:"), shown, key,
     labelled("The server's host keys", element("textarea", {name: "KnownHosts", required: true, spellcheck: false, wrap: "off"}),
-      "The lines that `ssh-keyscan SERVER` prints. For another port, the location is //user@server:port//path.")];
+      "The lines that ssh-keyscan prints for it. For another port, the location is //user@server:port//path.")];
 }
 
 function storageFields(prefix) {
@@ -89,8 +89,8 @@ function saveKit({text}) {
   setTimeout(() => URL.revokeObjectURL(href), changeSeconds * 1000);
 }
 
-const kitOutcome = ({lines}) => [[`The recovery kit is in your downloads, as ${kitFileName}. It opens all data and secrets: `
-  + "keep it safe, away from the cluster's machines.", ...lines].join("\n"), "busy"];
+const kitOutcome = ({lines}) => [[`${kitFileName} is in your downloads. It opens all data and secrets: keep it safe, away from the cluster.`,
+  ...lines.filter(line => !line.startsWith("NOTE"))].join("\n"), "busy"];
 
 async function costOfKit() {
   const {rows, warnings} = await read("setup/kit/preview", kitSeconds);
@@ -127,7 +127,7 @@ function createKit(repository, done) {
       SSHKey: values.SSHKey, KnownHosts: values.KnownHosts, CACert: values.CACert || undefined,
       Env: Object.fromEntries(variablesOf(values).map(name => [name, values[name].trim()]))}}),
     waiting: () => "A manager is opening the storage.", outcome: kitOutcome,
-    done(answer) { saveKit(answer); done(); },
+    done(answer) { saveKit(answer); done(answer); },
   });
 }
 
@@ -143,7 +143,7 @@ function downloadKit(repository) {
 function backupsPart(closed) {
   let repository;
   const about = element("p", {className: "about"}), state = element("p", {className: "cost", role: "status"});
-  const problem = element("p", {className: "bad cost", role: "alert"}), notes = element("p", {className: "faint"});
+  const problem = element("p", {className: "bad cost", role: "alert"}), [notes, hints] = [0, 1].map(() => element("p", {className: "faint"}));
   const list = table([
     {title: "Name", isLong: true, text: row => shortVolume(row.Name), mood: () => "name"}, field("Kind", "Kind"), field("Node", "Node"),
     longField("Used by", "UsedBy"),
@@ -156,7 +156,10 @@ function backupsPart(closed) {
     await refresh();
     put(state, answer?.lines.join("\n") ?? "");
   }
-  const create = button("", () => createKit(repository, repository ? refresh : backUpFirst));
+  const create = button("", () => createKit(repository, ({lines}) => {
+    put(hints, lines.filter(line => line.startsWith("NOTE")).join("\n"));
+    return repository ? refresh() : backUpFirst();
+  }));
   const others = [
     button("Back up now", () => act({
       title: "Back up everything", verb: "Back up", path: "setup/kit/backup", seconds: backupSeconds, done: refresh, outcome: printed,
@@ -190,7 +193,7 @@ function backupsPart(closed) {
     Object.assign(create, {hidden: false, className: repository ? "" : "primary", textContent: repository ? "Change the credentials" : "Set up backups"});
   }
   refresh();
-  return [section("Backups", [...others, create], about, list, state, problem, notes, commandLine(command("kit", "check")))];
+  return [section("Backups", [...others, create], about, list, state, problem, notes, hints, commandLine(command("kit", "check")))];
 }
 
 // MARK: Notifications, registries and newer images
