@@ -35,6 +35,10 @@ extension ClusterObject {
                     "\(lease.phase)\(lease.isAcknowledged ? ", held" : "")\(lease.grantor.map { ", grantor \($0)" } ?? "")"
             }
         case .service(let service):
+            if service.spec.mode.isJob {
+                lines[service.spec.name] =
+                    "version \(service.taskVersion), \(service.spec.schedule.map { "\($0.concurrency)" } ?? "once")"
+            }
             guard let database = service.spec.task.database else { break }
             lines["\(service.spec.name) of \(database)"] =
                 "\(service.spec.mode) on \(service.spec.task.volumeName ?? "no name") \(service.volumeBindings.map(\.summary))"

@@ -206,7 +206,8 @@ extension StateChange {
         func text(_ object: ClusterObject?) -> String? {
             switch object {
             case .deployment(let it):
-                "deployment \(it.id): \(it.phase), \(it.turn), \(it.client), \(it.events.count) events \(it.message)"
+                "deployment \(it.id): \(it.phase), \(it.turn), \(it.client), \(it.events.count) events, "
+                    + "changes \(it.changes.map(\.name)) \(it.message)"
             case .service(let it): "service \(it.spec.name): release \(it.spec.task.release ?? 0), \(it.spec.mode)"
             default: nil
             }

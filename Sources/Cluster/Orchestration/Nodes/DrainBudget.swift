@@ -136,9 +136,10 @@ extension ClusterTables {
         return Set(slots.filter { $0.service == service }.map { .number($0.number) })
     }
 
-    /// Whether the task serves, is meant to, and its node is not down.
+    /// Whether the task serves, is meant to, and its node is neither down nor removed.
     public func isUp(_ task: ClusterTask) -> Bool {
-        task.isActive && task.status.isServing && task.nodeID.flatMap { nodes[$0] }?.status.state != .down
+        guard task.isActive, task.status.isServing else { return false }
+        return task.nodeID.flatMap { nodes[$0] }.map { $0.status.state != .down } ?? isMutant("REMOVED_MEMBER_COUNTED")
     }
 
     /// Whether the task has a node to stay on, or the scheduler has not refused it one.

@@ -21,7 +21,9 @@ struct MemberChecker {
         _ coverage: CoverageCounter
     ) throws(Violation) {
         if kind == .allocation { try checkAddresses(changes, tables, coverage) }
-        try checkQuorums(changes, of: kind, in: tables, at: now, coverage)
+        if try checkQuorums(changes, of: kind, in: tables, at: now, coverage), kind == .updates {
+            try checkUpdatesAfterRemovals(in: tables, at: now)
+        }
         guard kind == .nodes || kind == .volumes else { return }
         var stopped: Set<TaskSlot> = []
         for task in departures(changes, of: kind, tables) {
@@ -48,10 +50,22 @@ struct MemberChecker {
         }
     }
 
+    /// A node's removal can be stored between two loops of a pass, while its tasks still count as running. Chance rarely
+    /// hits that instant, so an update that stops a member also has to decide without each of the nodes.
+    private func checkUpdatesAfterRemovals(in tables: ClusterTables, at now: Timestamp) throws(Violation) {
+        for node in tables.nodes.sorted {
+            var (after, loop, random) = (tables, UpdatesLoop(), SeededRandom(seed: tables.index))
+            _ = after.apply(Transaction([.delete(.node(node.id), version: nil)], time: now), at: tables.index + 1)
+            let changes = loop.run(after, changes: nil, now: now, random: &random).transactions.flatMap(\.changes)
+            _ = try checkQuorums(changes, of: .updates, in: after, at: now, CoverageCounter())
+        }
+    }
+
+    /// - Returns: whether the changes stop a member.
     private func checkQuorums(
         _ changes: [Change], of kind: ControlLoopKind, in tables: ClusterTables, at now: Timestamp,
         _ coverage: CoverageCounter
-    ) throws(Violation) {
+    ) throws(Violation) -> Bool {
         var stopped: Set<TaskID> = []
         for case .update(.task(let task), _) in changes where task.desiredState > .running {
             guard let spec = tables.services[task.serviceID]?.spec, let group = spec.labels[MemberGroup.label],
@@ -70,6 +84,7 @@ struct MemberChecker {
                 throw .safety("the loop \(kind) stops task \(task.name), and so \(away) members of a quorum are away")
             }
         }
+        return !stopped.isEmpty
     }
 
     private func absentMembers(of group: String, without stopped: Set<TaskID>, _ tables: ClusterTables) -> Int {

@@ -102,6 +102,7 @@ final class SimulatedLeader {
     private func propose(_ work: LoopSchedule.Work) {
         var open = work.transactions.count
         var refused = 0
+        world.trace("the loop \(work.kind) writes at \(tables.index)")
         do throws(Violation) {
             try world.checkDecisions(work.transactions.flatMap(\.changes), in: tables)
             try world.members.check(

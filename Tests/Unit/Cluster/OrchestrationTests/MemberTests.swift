@@ -266,6 +266,19 @@ import Testing
         #expect(world.active(db).filter(\.status.isServing).map(\.spec.forceUpdate) == [0, 0])
     }
 
+    @Test(arguments: [true, false])
+    mutating func `A member on a removed node is absent before its task is ended`(isRemoved: Bool) throws {
+        let db = try members { $0.labels[MemberGroup.label] = "db" }
+        try world.update(db) { $0.task.forceUpdate = 1 }
+        try settle(playsAgents: false)
+        let next = try #require(world.active(db).first { $0.awaitsPredecessor })
+        let other = try #require(world.active(db).first { $0.nodeID != next.nodeID && $0.slot != next.slot }?.nodeID)
+        try world.observe(next, .ready)
+        if isRemoved { try world.apply([.delete(.node(other), version: nil)]) }
+        try world.run(.updates)
+        #expect(world.active(db).contains { $0.slot == next.slot && $0.status.isServing } == isRemoved)
+    }
+
     @Test mutating func `Updates leave the members on drained nodes to the drain`() throws {
         var group: [Service] = []
         for name in ["a", "b"] {
