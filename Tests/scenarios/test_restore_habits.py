@@ -44,6 +44,10 @@ class RestoreBesideARetiredWorker(RestoreCase):
         self.start("n2")
         self.becomes(lambda: len(self.containers(self.web, "n2")), 1)
         self.shows("v1: v1")
+        self.becomes(lambda: "older or empty data" in self.swarmctl("status", must_succeed=False).output, True)
+        self.type("node", "rm", "n3")
+        status = self.swarmctl("status", "--all", must_succeed=False).output
+        self.assertIn("may have gone to n3", " ".join(status.split()))
 
 
 @slow

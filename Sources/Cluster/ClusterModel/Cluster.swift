@@ -41,6 +41,8 @@ public struct Cluster: Hashable, Sendable {
     public var kitScope = KitScope()
     /// The latest restores of stacks, oldest first.
     public var stackRestores: [StackRestore] = []
+    /// The latest ones, oldest first.
+    public var unheardRemovals: [UnheardRemoval] = []
     public var imageUpdates = ImageUpdates()
 
     public init(
@@ -113,6 +115,7 @@ extension Cluster: StructMessage {
         kitScope = scope ?? .blank
         coder.uses(.kitScope, if: scope != nil)
         try coder.list(200, "stack_restores", &stackRestores)
+        try coder.list(201, "unheard_removals", &unheardRemovals)
         var updates = imageUpdates == .blank ? nil : imageUpdates
         try coder.field(210, "image_updates", &updates)
         imageUpdates = updates ?? .blank

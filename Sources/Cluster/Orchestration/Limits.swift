@@ -14,6 +14,10 @@ public enum OrchestrationLimits {
     /// How many starts without a slot's data a service keeps, and how long users are told of each.
     static let dataLossesPerService = 16
     static let dataLossRetention = Duration.seconds(86_400)
+    /// How many nodes a cluster remembers that were removed before their first report after a restore, and how many
+    /// services of each.
+    static let unheardRemovals = 8
+    static let servicesPerUnheardRemoval = 128
     /// Maximum changes that one loop proposes per round; the rest follows in the next. Assignments and statuses are
     /// exchanged with each node once per round, so smaller rounds cause more messages, while larger ones delay other
     /// loops.

@@ -118,7 +118,7 @@ extension ClusterModel.Node: UpdatableKind {
                 throw Failure(.failedPrecondition, "node \(node.id) is not down and can't be removed").because(
                     .nodeNotDown)
             }
-            return [.delete(.node(node.id), version: nil)]
+            return tables.changes(removing: node, at: api.cluster.now())
         }
         return Reply.empty()
     }

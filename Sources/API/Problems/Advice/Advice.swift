@@ -37,6 +37,7 @@ package struct Advice: Hashable, Sendable {
         case joinedWriter = "joined-writer"
         case twinWriters = "twin-writers"
         case twoManagers = "two-managers"
+        case unheardNode = "unheard-node"
         case unsavedData = "unsaved-data"
         case unusedPort = "unused-port"
     }
@@ -64,6 +65,7 @@ package struct Advice: Hashable, Sendable {
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),
+            unheardNodes(in: tables, now: now),
         ]
         return lists.joined().sorted { $0.id < $1.id }
     }

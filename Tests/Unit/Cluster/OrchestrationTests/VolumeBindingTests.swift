@@ -921,6 +921,29 @@ extension VolumeBindingTests {
         #expect(named() == [[], [], ["db"]])
     }
 
+    @Test(arguments: [true, false])
+    mutating func `A start without the word of a removed node is named for a day`(hasReported: Bool) throws {
+        try startRecorded(.database)
+        try restoreCluster()
+        try report(0, [volume(moved)])
+        try report(1, [])
+        if hasReported { try report(2, []) }
+        let node = try #require(world.tables.nodes[nodes[2]])
+        try world.apply(world.tables.changes(removing: node, at: world.now))
+        func named() -> [String] {
+            world.tables.servicesResumedWithoutRemovedNodes(at: world.now).map {
+                "\($0.service.spec.name) \($0.hostname)"
+            }
+        }
+        #expect(world.tables.nodes[node.id] == nil && named().isEmpty)
+        try end()
+        try expect(.runs(0, moved))
+        try world.observe(try newest(), .running)
+        #expect(named() == (hasReported ? [] : ["db \(node.hostname)"]))
+        world.wait(OrchestrationLimits.dataLossRetention)
+        #expect(named().isEmpty)
+    }
+
     /// After the backup, node 0 has created the chosen volume, which has then moved to node 2.
     @Test(arguments: [true, false])
     mutating func `A choice in the backup is not carried out a second time`(wasPlaced: Bool) throws {

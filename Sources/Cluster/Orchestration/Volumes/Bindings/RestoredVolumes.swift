@@ -31,13 +31,42 @@ extension ClusterTables {
     /// the cluster was restored, and their data may have gone there after the backup.
     public func services(resumedWithout node: Node) -> [String] {
         guard let restoredAt = node.description?.restoredAt, node.description?.volumes != nil else { return [] }
-        return services.sorted.filter { service in
-            service.meta.createdAt <= restoredAt && node.satisfies(service.spec.task.placement)
-                && activeTasks(of: service.id).contains { task in
-                    task.meta.createdAt > restoredAt && task.nodeID != node.id && !task.volumeBindings.isEmpty
-                        && task.status.state == .running
-                }
-        }.map(\.spec.name).sorted()
+        return services(doubtedBy: node, since: restoredAt)
+            .filter { hasResumed($0, since: restoredAt, besides: node.id) }.map(\.spec.name).sorted()
+    }
+
+    /// Like ``services(resumedWithout:)``, for the nodes that were removed lately.
+    public func servicesResumedWithoutRemovedNodes(at now: Timestamp) -> [(service: Service, hostname: String)] {
+        (cluster?.unheardRemovals ?? []).filter { now - $0.time < OrchestrationLimits.dataLossRetention }
+            .flatMap { removal in
+                removal.services.compactMap { services[$0] }
+                    .filter { hasResumed($0, since: removal.restoredAt, besides: nil) }.map { ($0, removal.hostname) }
+            }
+    }
+
+    /// The changes of `node rm`. The doubt about a node that has not reported since a restore outlasts it.
+    public func changes(removing node: Node, at now: Timestamp) -> [Change] {
+        let removal = Change.delete(.node(node.id), version: nil)
+        guard var cluster, let restoredAt = node.description?.restoredAt, node.description?.volumes != nil,
+            StoredFeature.refusal(of: [.unheardRemoval], in: self) == nil
+        else { return [removal] }
+        let doubted = services(doubtedBy: node, since: restoredAt)
+            .sorted { !$0.volumeBindings.isEmpty && $1.volumeBindings.isEmpty }
+            .prefix(OrchestrationLimits.servicesPerUnheardRemoval).map(\.id).sorted()
+        let record = UnheardRemoval(hostname: node.hostname, restoredAt: restoredAt, time: now, services: doubted)
+        cluster.unheardRemovals = (cluster.unheardRemovals + [record]).suffix(OrchestrationLimits.unheardRemovals)
+        return [removal, .update(.cluster(cluster), bySpec: false)]
+    }
+
+    private func services(doubtedBy node: Node, since restoredAt: Timestamp) -> [Service] {
+        services.sorted.filter { $0.meta.createdAt <= restoredAt && node.satisfies($0.spec.task.placement) }
+    }
+
+    private func hasResumed(_ service: Service, since restoredAt: Timestamp, besides node: NodeID?) -> Bool {
+        activeTasks(of: service.id).contains { task in
+            task.meta.createdAt > restoredAt && task.nodeID != node && !task.volumeBindings.isEmpty
+                && task.status.state == .running
+        }
     }
 
     /// Stops a task that waits for its predecessor's data or address in a backup, like the tasks that the backup lacks.
