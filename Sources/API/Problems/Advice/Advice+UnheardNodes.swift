@@ -18,7 +18,7 @@ extension Advice {
                 "If data is missing, join that machine again, and choose its volume.",
             ]
             advice.remedies = [
-                Docker.Remedy("See the data that is left", "swarmctl", "volume", "use", service.spec.name)
+                Docker.Remedy("See the data that is left", .useVolume, service.spec.name)
             ]
             advice.stack = service.spec.stack
             return advice
