@@ -156,9 +156,15 @@ public struct VolumeRivals {
         }
         // The last tasks of services that are removed, or have given the volume up.
         tables.tasks.forEachUnordered { task in
-            guard !task.status.state.isTerminal, task.serviceID != service.id, !shared(task.spec).isEmpty else {
-                return
+            guard !task.status.state.isTerminal, task.serviceID != service.id else { return }
+            // A mount without a name may be bound to the volume, which only its task shows.
+            let isBound = task.volumeBindings.contains { binding in
+                guard let store = gained.first(where: { $0.source == binding.volume }) else { return false }
+                return future[task.serviceID] == nil
+                    || service.spec.task.container.servesDatabase(in: store)
+                        && task.spec.container.servesDatabase(at: binding.target)
             }
+            guard !shared(task.spec).isEmpty || isBound && !isMutant("BOUND_RIVAL_IGNORED") else { return }
             let staying = future[task.serviceID].map { service.spec.task.stores(sharedWith: $0.spec.task) } ?? []
             if staying.isEmpty { rivals.insert(task.serviceID) }
         }

@@ -58,6 +58,18 @@ import Testing
         #expect(new.rivals == [old.id])
     }
 
+    @Test(arguments: ["postgres", "app"], [true, false])
+    func `A task that is bound to the volume without its name is a rival`(image: String, isRemoved: Bool) throws {
+        var test = try TransferWorld()
+        let (target, identity) = ("/var/lib/postgresql/data", VolumeIdentity(lineage: LineageID(value: 1)))
+        let old = try test.world.service("old") { $0.task.container.image = image }
+        let binding = VolumeBinding(slot: 1, target: target, volume: "data", identity: identity, node: test.ids[0])
+        try test.world.task(of: old, on: test.ids[0], .running) { $0.volumeBindings = [binding] }
+        let removal: [Change] = isRemoved ? [.delete(.service(old.id), version: nil)] : []
+        let new = try add("s \(image) \(image == "app" ? "/d" : target)", to: &test, with: removal)
+        #expect(new.rivals == (isRemoved || image == "postgres" ? [old.id] : []))
+    }
+
     @Test(arguments: [true, false]) func aTwinInTheStackWaitsOnlyForAServiceThatHasRun(hasRun: Bool) throws {
         var test = try TransferWorld()
         if !hasRun { test.silent = [0, 1, 2] }
