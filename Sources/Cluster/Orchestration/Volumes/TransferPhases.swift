@@ -226,6 +226,14 @@ extension TransferPass {
             return
                 "node \(target.hostname) \(PlacementObstacle.unavailable(target.status.state, target.spec.availability))"
         }
+        // A task runs on until `volume use` lets its successor start, and that command waits for the move. A drain has
+        // to go on.
+        if !transfer.isOfDrain, tasks.contains(where: { $0.nodeID == source.id && $0.isInPlace }),
+            let wait = tasks.filter(\.isSchedulable).compactMap(tables.volumeWait(of:)).first(where: \.needsChoice),
+            !isMutant("MOVE_AWAITS_CHOICE")
+        {
+            return "the next task of \(wait.service) cannot start: \(wait.text)"
+        }
         if let fault = source.fault(of: transfer), hasPassed(OrchestrationLimits.switchFaultTime, since: transfer.since)
         {
             return fault

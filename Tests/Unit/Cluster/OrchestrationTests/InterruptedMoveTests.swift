@@ -59,6 +59,26 @@ import Testing
         #expect(serving(db).map(\.spec.container.mounts.count) == [2])
     }
 
+    @Test(arguments: [true, false])
+    mutating func `Only a drain moves a task whose successor needs a choice of data`(isDrain: Bool) throws {
+        let db = try test.deploy { $0.labels[SlotHomes.label] = "true" }
+        let old = serving(db).map(\.id)
+        test.copyLimit = .partial
+        if isDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
+        try test.play(for: 1)
+        try test.update(db) {
+            $0.task.container.mounts[0].source = .volume(name: "orders", copiesImageContent: true)
+        }
+        try test.play(for: 1)
+        try #require(test.phases == [.copying])
+        test.copyLimit = .final
+        try test.play(for: 5)
+        #expect(test.originals().contains(1) == isDrain)
+        if isDrain { return }
+        #expect(test.phases == [.cancelled] && serving(db).map(\.id) == old)
+        #expect(try test.transfer().fault.contains("carries it over"))
+    }
+
     @Test mutating func `A successor is stopped although the cancelling leader's clock is behind`() throws {
         let members = try test.deploy("m", [TransferWorld.mount("data-{{.Task.Slot}}")]) { $0.mode = .replicated(2) }
         try test.move("data-1", from: 0, to: 2)

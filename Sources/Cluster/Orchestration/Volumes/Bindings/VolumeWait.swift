@@ -39,6 +39,14 @@ public struct VolumeWait: Hashable, Sendable {
         }
     }
 
+    /// False if the wait may end by itself, or by a move.
+    var needsChoice: Bool {
+        switch reason {
+        case .beingFilled, .unheard, .scattered: false
+        default: true
+        }
+    }
+
     /// The task's status.
     public var text: String {
         func list(_ names: [String]) -> String {
