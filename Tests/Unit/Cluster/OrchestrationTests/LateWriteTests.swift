@@ -102,6 +102,26 @@ import Testing
         #expect(next.nodeID == cluster.ids[node] && next.volumeBindings == [])
     }
 
+    /// The slot has gone on without node 0's volume. Its task on node 1 has then stopped while that node was away.
+    @Test(arguments: [true, false]) mutating func aVolumeThatWasLeftGivesWayToALaterOne(hasSaved: Bool) throws {
+        var web = try cluster.world.service("web") { $0.task.container.mounts = [TransferWorld.mount("")] }
+        try cluster.world.task(of: web, on: cluster.ids[1], .shutdown) {
+            ($0.desiredState, $0.status.container) = (.shutdown, ContainerStatus(containerID: "c"))
+        }
+        let older = volume(of: web)
+        var later = older
+        (later.name, later.usedAt) = ("later", cluster.world.now)
+        later.data?.identity = VolumeIdentity(lineage: LineageID(value: 99))
+        try cluster.report(0) { $0[older.name] = older }
+        if hasSaved { try cluster.report(1) { $0[later.name] = later } }
+        web = try cluster.world.stored(web)
+        web.volumeBindings = [try #require(ReportedVolume(older, on: cluster.ids[0])).binding(slot: 1, target: "/v")]
+        web.dataLosses = [DataLoss(slot: 1, volume: older.name, hostname: "n", time: cluster.world.now)]
+        try cluster.apply([.update(.service(web), bySpec: false)])
+        try cluster.settle()
+        #expect(cluster.world.active(web).flatMap(\.volumeBindings).map(\.volume) == [hasSaved ? "later" : "late-1"])
+    }
+
     @Test mutating func itFollowsTheMoveOfANamedVolumeToo() throws {
         let web = try deploy(besides: [TransferWorld.mount("data")])
         try cluster.set(0, .drain)

@@ -132,7 +132,7 @@ private struct SlotPass {
 
     /// The scheduler may have bound the task to restored or copied data, which looks like any other once it is used.
     private func withAssigned(_ stored: [VolumeBinding]) -> [VolumeBinding] {
-        guard let node else { return stored }
+        guard let node else { return stored.filter { !isOutrun($0) } }
         return stored.compactMap { binding -> VolumeBinding? in
             // The task has started beside its predecessor, whose volume the node no longer gives to the slot.
             if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil, binding.node == node,
@@ -157,6 +157,17 @@ private struct SlotPass {
             else { return binding }
             return own
         }
+    }
+
+    /// Whether the slot went on without this anonymous volume, returned to it while its next node was away, and has
+    /// newer data there after all.
+    private func isOutrun(_ binding: VolumeBinding) -> Bool {
+        guard service.dataLosses.contains(where: { $0.slot == task.slot && $0.volume == binding.volume }),
+            binding.choice == nil, binding.identity.generation == 0, isAnonymous(binding.target),
+            let last = tables.lastContainer(in: TaskSlot(of: task)), last.volumeBindings.isEmpty,
+            last.nodeID != binding.node
+        else { return false }
+        return anonymousVolumes(on: last.nodeID).contains { $0.data.target == binding.target }
     }
 
     /// Applies the rule to one mount.
