@@ -18,6 +18,7 @@ struct BadDay {
 extension Simulation {
     private static let interval: Microseconds = 500_000
     private static let backupsPerMinute = 4
+    private static let namelessStepsPerMinute = 20
     private static let vacatingTimeout: Microseconds = 90_000_000
     /// In the calm phase, a wait that ends by itself has ended after this time.
     private static let answerDelay: Microseconds = 15_000_000
@@ -33,7 +34,9 @@ extension Simulation {
         if isDue(options.clusterRestores) { return try restoreCluster() }
         if isDue(options.departures), let agent = chance.pick(agents) { dismiss(agent, through: process) }
         guard let service = chance.pick(tables.services.sorted.filter(\.spec.task.isServer)) else { return }
-        if isDue(options.renames) {
+        if hasTraps, options.seed % 24 == 16, isDue(Self.namelessStepsPerMinute) {
+            dropOrRestoreName(of: service, through: process)
+        } else if isDue(options.renames) {
             rename(service, through: process)
         } else if isDue(options.volumeRestores) {
             restoreVolume(of: service, through: process)
@@ -65,11 +68,12 @@ extension Simulation {
         }
     }
 
-    /// Follows the advice of a `volume use` that a move has refused.
+    /// Follows the advice of a `volume use` that a drain's move has refused. Other moves end by themselves.
     private func cancelMove(of mount: SlotMount, through process: ManagerProcess) {
         let tables = process.tables
         guard let name = mount.binding?.volume,
             let move = tables.transfers.first(where: { $0.phase.isMoving && $0.volumes.contains(name) }),
+            move.isOfDrain,
             let cluster = try? VolumeMoves.cancel(name, on: move.source, in: tables, now: wallClock(of: process.id))
         else { return }
         trace("operator: volume move --cancel \(name)")
@@ -114,12 +118,12 @@ extension Simulation {
     // MARK: Renames
 
     /// Renames the service or its volume. Both at once would be a new database.
-    private func rename(_ service: Service, through process: ManagerProcess) {
+    func rename(_ service: Service, onlyVolume: Bool = false, through process: ManagerProcess) {
         let (tables, number, own) = (process.tables, nextValue(), service.spec.task)
         guard let present = SlotMount.all(of: service, in: tables).first?.present(in: tables)?.volume,
             present.data?.isWritten == true, own.volumeName ?? present.name == present.name, let database = own.database
         else { return }
-        if chance.percent(50) {
+        if !onlyVolume, chance.percent(50) {
             // The product knows the service of an anonymous volume again by its running task.
             let runs = tables.tasks(of: service.id).contains { $0.status.state == .running && $0.spec == own }
             let isNamed = own.container.mounts.allSatisfy { $0.folderName != nil }
@@ -143,6 +147,27 @@ extension Simulation {
             }
             propose(changes, through: process, as: .volumeRenamed)
         }
+    }
+
+    /// Takes the name from a service's mount, which stays bound to its volume. The next call replaces that service by
+    /// one that names the volume again.
+    private func dropOrRestoreName(of service: Service, through process: ManagerProcess) {
+        let tables = process.tables
+        var spec = service.spec
+        guard spec.standbyInterval == nil, spec.task.container.mounts.count == 1, let database = spec.task.database,
+            case .volume(let name, _, let definition) = spec.task.container.mounts[0].source,
+            tables.services.sorted.count(where: { $0.spec.task.database == database }) == 1,
+            tables.tasks(of: service.id).contains(where: { $0.status.isServing && $0.spec == spec.task }),
+            service.volumeBindings.map(\.volume) == [database]
+        else { return }
+        spec.task.container.mounts[0].source = .volume(
+            name: name.isEmpty ? database : "", copiesImageContent: true, definition: definition)
+        begin("\(name.isEmpty ? "name" : "unname") the volume of \(database)")
+        guard name.isEmpty else { return propose(update(service) { $0 = spec }, through: process) }
+        let number = nextValue()
+        spec.name = "store-\(number)"
+        let renamed = Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
+        propose([.delete(.service(service.id), version: nil), .create(.service(renamed))], through: process)
     }
 
     private func removeTwins(through process: ManagerProcess) {

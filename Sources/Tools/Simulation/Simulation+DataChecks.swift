@@ -112,6 +112,22 @@ extension Simulation {
         }
     }
 
+    /// A move that an operator has asked for stops no task whose successor would then wait for `volume use`.
+    func checkSwitches(_ changes: [Change], in tables: ClusterTables) throws(Violation) {
+        for case .update(.task(let task), _) in changes where task.desiredState > .running && task.status.isServing {
+            let isMoved = tables.transfers.contains {
+                $0.phase == .switching && !$0.isOfDrain && $0.source == task.nodeID
+                    && $0.slots.contains(.init(of: task))
+            }
+            let waiting = tables.tasks(in: TaskSlot(of: task)).filter {
+                $0.nodeID == nil && $0.desiredState <= .running
+            }
+            if isMoved, waiting.contains(where: { tables.volumeWait(of: $0)?.cause == .volumeRenamed }) {
+                throw .safety("a move stops task \(task.id), whose successor needs a choice of data")
+            }
+        }
+    }
+
     /// Notes that an operator goes on without a node. Its leases hold all the same, unless the operator forces them.
     func noteOverruling(of node: NodeID, for database: String, unlessLeasedIn tables: ClusterTables?) {
         let first = DataMount.first(besides: database)
@@ -169,7 +185,9 @@ extension Simulation {
             switch (change.before, change.after) {
             case (.node(let node), nil):
                 badDay.hasBegun = true
-                if node.description?.restoredAt != nil { dataChecker.limit.unseen.insert(node.id) }
+                if tables.cluster?.unheardRemovals.last?.hostname == node.hostname {
+                    dataChecker.limit.unseen.insert(node.id)
+                }
                 for database in facts.databases.values {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
                 }

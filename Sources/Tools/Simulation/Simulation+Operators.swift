@@ -65,11 +65,10 @@ extension Simulation {
     }
 
     /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
-    ///
-    /// - Parameter isAnnounced: whether the command has printed its warning before, and then waited for moves.
     func remove(_ node: NodeID, through process: ManagerProcess) {
-        let removal = Transaction([.delete(.node(node), version: nil)], time: wallClock(of: process.id))
-        process.propose(removal)
+        guard let node = process.tables.nodes[node] else { return }
+        let time = wallClock(of: process.id)
+        process.propose(Transaction(process.tables.changes(removing: node, at: time), time: time))
     }
 
     private func replaceRemoved(_ tables: ClusterTables) {
@@ -247,6 +246,12 @@ extension Simulation {
     func update(_ service: Service, _ change: (inout ServiceSpec) -> Void) -> [Change] {
         var spec = service.spec
         change(&spec)
+        // The API refuses a second run of a job that forbids it.
+        if spec.schedule != nil, let tables = leader?.tables,
+            (try? ServiceUpdates.accepted(spec, for: service, in: tables, now: time)) == nil
+        {
+            return []
+        }
         return [.update(.service(ServiceUpdates.updated(service, to: spec, now: time)), bySpec: true)]
     }
 

@@ -42,6 +42,9 @@ extension Simulation {
                 else { return }
                 propose([.update(.cluster(cluster), bySpec: false)], through: leader)
             }
+        case (.copying, .badDay):
+            guard service.spec.task.isServer else { return false }
+            rename(service, onlyVolume: true, through: process)
         case (.standby, .takeovers):
             guard tables.nodes[transfer.target]?.copy(for: transfer)?.dataTime != nil, service.spec.task.isServer,
                 source.writers.contains(where: { $0.service == service.id && source.isUnderLease($0.task) })

@@ -189,7 +189,10 @@ struct DataChecker {
     private mutating func judge(_ writer: Writer, lacking due: WriteHistory, _ coverage: CoverageCounter)
         throws(Violation)
     {
-        if let index = offers[writer.database]?.lastIndex(where: { $0.isTaken(by: writer.content) }),
+        // An offer from after the task's placement may be meant for its successor.
+        let (all, placedAt) = (offers[writer.database] ?? [], try placement(of: writer))
+        let taken = all.indices.filter { all[$0].isTaken(by: writer.content) }
+        if let index = taken.last(where: { all[$0].time <= placedAt }) ?? taken.last,
             let open = offers[writer.database]?.remove(at: index)
         {
             return coverage.note(open.offer.interest)

@@ -284,7 +284,8 @@ struct DeploymentChecker {
             throw .liveness("the sound deployment \(id) fails without any fault: \(outcome)")
         }
         if let heir {
-            runs[heir]?.inherited += [id] + run.inherited
+            // A deployment without a rollback has accepted the changes of those that it took over.
+            runs[heir]?.inherited += [id] + (run.wish.rollsBack ? run.inherited : [])
             return coverage.note(.deploymentTakenOver)
         }
         if run.isCancelled { return }

@@ -3,7 +3,8 @@ import ClusterModel
 /// Recognizes the one limit of a restore: the managers cannot know where a database has gone since their backup, unless
 /// a node tells them. It goes by the disks and the operators' commands, and not by the product's records.
 struct RestoreLimit {
-    /// The nodes that joined after a restored backup, or were removed before they had reported to the restored managers.
+    /// The nodes that joined after a restored backup, of which the managers have no trace. Also those that were removed
+    /// before they had reported, if the managers have recorded that for the advice `unheard-node`.
     var unseen: Set<NodeID> = []
     /// For each database: the last of its moves that restored managers know of, until they have started a task of it.
     private var knownMoves: [String: Int] = [:]

@@ -105,6 +105,7 @@ final class SimulatedLeader {
         world.trace("the loop \(work.kind) writes at \(tables.index)")
         do throws(Violation) {
             try world.checkDecisions(work.transactions.flatMap(\.changes), in: tables)
+            if work.kind == .volumes { try world.checkSwitches(work.transactions.flatMap(\.changes), in: tables) }
             try world.members.check(
                 work.transactions.flatMap(\.changes), of: work.kind, in: tables, at: wallClock, world.coverage)
         } catch { world.fail(error) }

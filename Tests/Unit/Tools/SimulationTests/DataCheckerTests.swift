@@ -77,6 +77,13 @@ import Testing
         #expect(throws: Violation.self) { try self.start(on: 3, self.data(0, createdAt: 200)) }
     }
 
+    @Test func aTaskLeavesTheLossThatWasNamedAfterItsPlacementToItsSuccessor() throws {
+        for time in [1, 3] { checker.note(.namedLoss, to: "db", at: time) }
+        try start(on: 2, data(2, createdAt: 100))
+        try start(on: 3, data(2, createdAt: 200))
+        #expect(throws: Violation.self) { try self.start(on: 4, self.data(0, createdAt: 300)) }
+    }
+
     @Test(arguments: [1, 2] as [UInt128]) func onlyAChoiceSeparatesTwoServices(service: UInt128) throws {
         let first = writer(on: 1, data(3))
         let second = writer(on: 2, data(0, createdAt: 100), service: service)
