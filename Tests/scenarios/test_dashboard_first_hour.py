@@ -109,7 +109,7 @@ class FirstHourInTheBrowser(ACMECase):
 
         invitation = self.browse("invite")
         self.assertTrue(invitation.startswith(f"https://{DASHBOARD}/"), invitation)
-        self.assertRegex(self.browse("colleague", invitation, "ann"), r"ann may not")
+        self.assertIn("is refused to ann", self.browse("colleague", invitation, "ann"))
         self.assertEqual(self.swarmctl("stack", "ls", "--format", "{{.Name}}").text, "shop")
         self.assertEqual(self.swarmctl("stack", "history", "--format", "{{.Author}}", "shop").text, "ann\nadmin")
         self.assertEqual(self.visit("mistake"), ["Welcome:", "teapot", "mistake"])

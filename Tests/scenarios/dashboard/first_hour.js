@@ -51,6 +51,7 @@ const stories = {
     await press("Users");
     await press("Allow a stack more");
     await type("[name=name]", "shop");
+    all("[name=asItRuns]")[0].click();
     await confirmWith("Allow", "swarmctl stack allow shop --as-it-runs");
     await press("Invite a user");
     await type("[name=name]", "ann");

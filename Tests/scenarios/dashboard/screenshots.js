@@ -28,6 +28,7 @@ const views = {
   networks: ["Networks", () => text("table").includes("shop_web")],
   secrets: ["Secrets", () => text("table").includes("shop_db")],
   images: ["Images", () => text("table").includes("shop_web")],
+  settings: ["Settings", () => text(".about")],
 };
 
 async function visit(name) {
@@ -47,6 +48,7 @@ for (const [width, height] of [[1440, 1000], [820, 1180], [390, 844]]) {
 
 await screen(1360, 960);
 await visit("cluster");
+await press("Hide");
 await shoot(`${folder}/cluster`);
 await visit("application");
 await shoot(`${folder}/application`);
@@ -55,7 +57,7 @@ await visit("services");
 await press("shop_api");
 await until("its log", () => text(".log").includes("WARN") && text("table").includes("Running") && hasCurves());
 await shoot(`${folder}/service`);
-await screen(1360, 640);
+await screen(1360, 760);
 await press("shop");
 await press("Edit");
 const source = await until("the stack's text", composeText);

@@ -75,7 +75,7 @@ function firstSteps(closed) {
   return Object.assign(part, {show});
 }
 
-const noServices = () => Object.assign(box("card", "Your stacks have no services."),
+const noServices = () => Object.assign(box("card", isAdmin() ? "There are no services yet." : "Your stacks have no services."),
   {show() { this.hidden = cluster.services.length > 0; }});
 
 function overviewView(closed) {

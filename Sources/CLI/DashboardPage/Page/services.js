@@ -40,7 +40,7 @@ const serviceTable = (empty, showsStack) => table([
 ], empty);
 
 function servicesView() {
-  const list = serviceTable("No such service.", true), first = firstSteps();
+  const list = serviceTable("No such service.", true), first = noServices();
   const filter = element("input", {type: "search", placeholder: "Stack, service or image", ariaLabel: "Find services"});
   const troubled = element("input", {type: "checkbox"});
   let services = [];

@@ -283,7 +283,7 @@ const allowCommand = ({name, hosts, ports, asItRuns}) => command("stack", "allow
 const allowStack = (name = "") => act({
   title: "Allow a stack more", verb: "Allow", path: "setup/allow",
   inputs: [["Stack", textInput("name", {required: true, value: name})],
-    element("label", {className: "choice"}, element("input", {name: "asItRuns", type: "checkbox", checked: true}), "Everything that it uses now"),
+    element("label", {className: "choice"}, element("input", {name: "asItRuns", type: "checkbox"}), "Everything that it uses now"),
     ...exceptionFields()],
   same: values => allowCommand(exceptionsOf(values)), wish: exceptionsOf,
   cost: () => "This holds for the stack's deployers and its repository. If the stack binds folders of the nodes or is privileged, "
