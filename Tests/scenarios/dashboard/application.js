@@ -115,7 +115,7 @@ const stories = {
   async reopening() {
     await see(".banner", "In maintenance");
     await check("banner");
-    await press("Settings");
+    await press("Settings of the maintenance");
     await until("the stored page", () => all("[name=page]")[0].value === given.page);
     await check("settings");
     await type("[name=allow]", "");

@@ -1,10 +1,10 @@
 // Uses a shell in the task of `given.service`, and returns the major version of xterm.js. It follows user.js.
-/* global all, devTools, enter, faults, given, loadXterm, pause, press, see, until */
+/* global all, devTools, enter, faults, given, loadLibrary, pause, press, see, until */
 console.error = (...words) => faults.push(words.join(" "));
 
 // The screen is a canvas, so its text comes from the page's terminal object.
 let terminal;
-await loadXterm();
+await loadLibrary("xterm", "terminal");
 const open = window.Terminal.prototype.open;
 window.Terminal.prototype.open = function (place) {
   terminal = this;

@@ -1,5 +1,5 @@
 // A stack's maintenance: the button that starts it, and the banner while it lasts.
-/* global act, box, button, clock, command, element, mayDeploy, onlyIf, put */
+/* global act, box, button, clock, command, element, mayDeploy, onlyIf, put, rowButton */
 /* exported maintenance */
 "use strict";
 const networksIn = text => text.split(/[\s,]+/).filter(Boolean);
@@ -30,7 +30,7 @@ function maintenance(stack) {
   const start = button("Maintenance", () => startMaintenance(stack)), text = element("span");
   const banner = box("card banner", element("p", {role: "status"}, element("strong", {}, "In maintenance"), text),
     ...onlyIf(mayDeploy(stack.name), () =>
-      box("controls", button("Settings", () => startMaintenance(stack)), button("End maintenance", () => endMaintenance(stack)))));
+      box("controls", rowButton("Settings", "of the maintenance", () => startMaintenance(stack)), button("End maintenance", () => endMaintenance(stack)))));
   start.hidden = banner.hidden = true;
   // Older daemons have no `state`.
   return {start, banner, show({maintenance: state, addresses}) {
