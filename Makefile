@@ -60,7 +60,7 @@ STORAGE_DEPS := nfs-kernel-server samba rclone fuse3
 # Tools that fetch the packages of deploy/examples, and the libraries with which the tests write to them.
 APPS_DEPS := debootstrap apt-utils python3-pika python3-psycopg2 python3-redis
 # Programs that the benchmarks compare with; their services are never started.
-BENCH_DEPS := etcd-server openssl docker.io runc crun docker-registry
+BENCH_DEPS := openssl docker.io runc crun docker-registry
 BENCH_DEPS += rsync restic postgresql xfsprogs btrfs-progs
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
@@ -378,12 +378,20 @@ bench: $(B:%=bench-%) ## Run the benchmarks B, such as B=api.
 bench-deps: deps ## Install what the benchmarks compare with; starts no service.
 	@deploy/build/install.sh "for the benchmarks" $(BENCH_DEPS) $(call if_available,docker-cli)
 
+.PHONY: newest-deps
+newest-deps: bench-deps ## Unpack the newest Docker, Podman, etcd and Nomad into .build/newest, for the benchmarks.
+	@Tests/benchmarks/newest.py
+
+.PHONY: bench-everyday
+bench-everyday: newest-deps build ## Time what users type, beside Docker, Nomad and Podman.
+	@Tests/benchmarks/everyday.py $(RELEASE)
+
 .PHONY: bench-scale
 bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.
 	@Tests/benchmarks/scale.py $(RELEASE)
 
 .PHONY: bench-raft
-bench-raft: bench-deps build ## Measure replicated writes, compared with etcd.
+bench-raft: newest-deps build ## Measure replicated writes, compared with etcd.
 	$(SWIFT_RELEASE) --product raft-bench
 	@Tests/benchmarks/raft.py $(RELEASE)
 
@@ -406,11 +414,11 @@ bench-snapshot: deps ## Measure a snapshot of a million tasks under concurrent w
 	@Tests/benchmarks/snapshot.py $(RELEASE)
 
 .PHONY: bench-api
-bench-api: bench-deps build ## Measure how long a manager's lists take, compared with Docker.
+bench-api: newest-deps build ## Measure how long a manager's lists take, compared with Docker.
 	@Tests/benchmarks/api.py $(RELEASE)
 
 .PHONY: bench-run
-bench-run: bench-deps build ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
+bench-run: newest-deps build ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
 	$(SWIFT_RELEASE) --product runtime-bench
 	@Tests/benchmarks/run.py $(RELEASE)
 
@@ -420,11 +428,11 @@ bench-runtimes: test-deps bench-deps build ## Measure the runtime against crun a
 	@Tests/machines/runtimes/runtimes.sh
 
 .PHONY: bench-pull
-bench-pull: bench-deps build ## Measure `docker pull`, compared with Docker and tar.
+bench-pull: newest-deps build ## Measure `docker pull`, compared with Docker and tar.
 	@Tests/benchmarks/pull.py $(RELEASE)
 
 .PHONY: bench-build
-bench-build: bench-deps build ## Measure image builds, compared with Docker's builder.
+bench-build: newest-deps build ## Measure image builds, compared with Docker's builder.
 	@Tests/benchmarks/build.py $(RELEASE)
 
 .PHONY: bench-push
@@ -461,7 +469,7 @@ bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and
 	@$(if $(FILE_SYSTEM),Tests/benchmarks/freezes.py, Tests/benchmarks/standby.py) $(RELEASE)
 
 .PHONY: bench-names
-bench-names: bench-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
+bench-names: newest-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
 	$(SWIFT_RELEASE) --product names-bench
 	@Tests/benchmarks/names.py $(RELEASE)
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""api.py PROGRAMS: measures the latency of one manager's list requests, compared with Docker (Debian's docker.io) if it
-is installed.
+"""api.py PROGRAMS: measures the latency of one manager's list requests, compared with Docker (newest.py).
 
 Each daemon runs in its own mount, network and pid namespaces, with its data and socket in a temporary directory
 (FOLDER, /var/tmp). Both get the same services, whose tasks stay pending, and are queried alternately over a keep-alive
@@ -24,6 +23,7 @@ import sys
 import tempfile
 import time
 
+import newest
 from baseline import WITH_PEERS, compare, find_sides
 from cluster import API, SHORT, percentile, refuse_memory, setting, table
 
@@ -183,16 +183,13 @@ def make_daemons(sides, work):
             "--container-init", f"{side.programs}/container-init"]))
     if not WITH_PEERS:
         return found
-    if shutil.which("dockerd") is None:
-        print("dockerd is missing (make bench-deps): Docker is not measured")
-        return found
     with open(f"{work}/docker.json", "w") as file:
-        json.dump({"deprecated-key-path": f"{work}/docker.key"}, file)
+        json.dump({}, file)
     # No container runs, so it needs neither a bridge nor rules.
-    return found + [Daemon("docker", f"{work}/docker", [
+    return found + [Daemon("docker", f"{work}/docker", newest.wrap(
         "dockerd", "--config-file", f"{work}/docker.json", "--data-root", f"{work}/docker", "--exec-root", "/run/docker",
         "--pidfile", "/run/docker.pid", "--host", f"unix://{work}/docker.sock", "--storage-driver", "vfs", "--bridge", "none",
-        "--iptables=false", "--ip6tables=false"])]
+        "--iptables=false", "--ip6tables=false"))]
 
 
 def main():

@@ -1,7 +1,7 @@
 """Lets a benchmark measure an earlier release as one more peer, in the same run.
 
 BASELINE is a release's version or commit, a folder with swarmd, swarmctl and container-init, or `none`. The default is
-the release with the highest version. PEERS=0 leaves out Docker, runc and etcd.
+the release with the highest version. PEERS=0 leaves out the peers of newest.py.
 """
 import json
 import os
@@ -67,7 +67,7 @@ def check_peers(are_optional: bool) -> None:
     if PEERS not in ("0", "1"):
         fail(f"PEERS is 0 or 1, not {PEERS}")
     if not WITH_PEERS and not are_optional:
-        fail("PEERS=0 is only for the benchmarks api, build, pull, raft and run")
+        fail("PEERS=0 is only for the benchmarks api, build, everyday, pull, raft and run")
 
 
 def as_installed(programs: Path) -> Path:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """build.py PROGRAMS: measures Dockerfile builds with `docker build`, without buildx. The same client alternates between
-swarmd and Docker's daemon (Debian's docker.io). `swarmctl build` is measured too.
+swarmd and Docker's daemon (newest.py). `swarmctl build` is measured too.
 
 unchanged   ten steps, all cached
 last step   the same, with the last step changed
@@ -20,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from baseline import WITH_PEERS, compare, find_sides
+from baseline import compare, find_sides
 from cluster import median, refuse_memory, setting, spread, table
 from daemons import IMAGE, clients, prepared
 
@@ -115,9 +115,8 @@ def measure(sides, folder):
 def main():
     sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "dockerd"] if WITH_PEERS else ["docker"]:
-        if not shutil.which(name):
-            sys.exit(f"build.py: there is no {name} here: make bench-deps, and Docker's client")
+    if not shutil.which("docker"):
+        sys.exit("build.py: Docker's client is missing: make bench-deps")
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("build.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-build.", dir=FOLDER)

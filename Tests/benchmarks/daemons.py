@@ -1,4 +1,4 @@
-"""Starts swarmd and Docker's daemon (Debian's docker.io) for the benchmarks. Each has its own directories, socket and
+"""Starts swarmd and Docker's daemon for the benchmarks. Each has its own directories, socket and
 namespaces, which end with the calling program."""
 import contextlib
 import os
@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 
+import newest
 from baseline import WITH_PEERS
 
 INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../harness/inside.sh")
@@ -75,10 +76,12 @@ def start_swarm(programs, folder, name="swarm", options=(), beside=None):
         "--cgroup-parent", f"/{CGROUP}/{name}", *options], beside))
 
 
-def start_docker(folder, beside=None):
-    return Daemon("dockerd", folder, f"{folder}/docker.sock", with_company([
+def start_docker(folder, beside=None, is_newest=False):
+    """Starts the installed daemon, or that of newest.py."""
+    command = with_company([
         "dockerd", "--data-root", f"{folder}/docker", "--exec-root", f"{folder}/docker-run", "--pidfile",
-        f"{folder}/docker.pid", "--host", f"unix://{folder}/docker.sock", "--cgroup-parent", f"/{CGROUP}/docker"], beside))
+        f"{folder}/docker.pid", "--host", f"unix://{folder}/docker.sock", "--cgroup-parent", f"/{CGROUP}/docker"], beside)
+    return Daemon("dockerd", folder, f"{folder}/docker.sock", newest.wrap(*command) if is_newest else command)
 
 
 @contextlib.contextmanager
@@ -94,7 +97,7 @@ def prepared(sides, folder, archive):
         swarms, docker = dict(zip(sides, started)), None
         if WITH_PEERS:
             try:
-                started.append(start_docker(folder))
+                started.append(start_docker(folder, is_newest=True))
                 started[-1].prepare(archive)
                 docker = started[-1]
             except Missing as reason:

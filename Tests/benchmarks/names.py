@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""names.py PROGRAMS: measures the queries per second of a container's resolver, compared with Docker's (Debian's
-docker.io) if that runs here, and how long a change takes to reach the answers on all nodes.
+"""names.py PROGRAMS: measures the queries per second of a container's resolver, compared with Docker's (newest.py)
+if that runs here, and how long a change takes to reach the answers on all nodes.
 
 Throughput: a container of each daemon in turn queries a name that has 6 containers, ROUNDS (5) times for SECONDS (3),
 with 100 queries in flight. The resolver's CPU time, including system time, is reported too. Propagation: a lab of 3

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """pull.py PROGRAMS: measures `docker pull` of an image with LAYERS (3) layers of LAYER_MB (230) each from a local
-registry. Alternates between swarmd, swarmd with --layer-images, and Docker's daemon (Debian's docker.io). Also measures
+registry. Alternates between swarmd, swarmd with --layer-images, and Docker's daemon (newest.py). Also measures
 `tar` on the same layers.
 
 The layers contain files from this machine's /usr, compressed with gzip as Docker does. Each daemon has its own registry
@@ -233,7 +233,7 @@ def measure(sides, folder):
         side.label(f"docker pull, {' '.join(['swarmd', *options])}"): start_swarm(side.programs, folder, side.file(name), options, beside)
         for name, options in (("swarm", []), ("images", ["--layer-images"])) for side in sides}
     if WITH_PEERS:
-        daemons["docker pull, dockerd"] = start_docker(folder, beside)
+        daemons["docker pull, dockerd"] = start_docker(folder, beside, is_newest=True)
     try:
         subjects = {}
         for name, daemon in daemons.items():
@@ -258,7 +258,7 @@ def measure(sides, folder):
 def main():
     sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "docker-registry"] + ["dockerd"] * WITH_PEERS:
+    for name in ["docker", "docker-registry"]:
         if not shutil.which(name):
             sys.exit(f"pull.py: there is no {name} here: make bench-deps, and Docker's client")
     # Stop the daemons on SIGTERM too.

@@ -22,6 +22,7 @@ import sys
 import tempfile
 import time
 
+import newest
 from baseline import WITH_PEERS, compare, find_sides, in_order
 from cluster import median, percentile, refuse_memory, setting, status_kb, table
 from writes import check_etcd, check_managers, refused
@@ -120,7 +121,7 @@ class Bench:
             ]
             log = open(f"{self.work}/etcd-{node}.log", "w")
             started.append(subprocess.Popen(
-                [lab.swarmctl, "lab", "exec", "--dir", lab.folder, node, "--", *command], stdout=log, stderr=log))
+                [lab.swarmctl, "lab", "exec", "--dir", lab.folder, node, "--", *newest.wrap(*command)], stdout=log, stderr=log))
         deadline = time.monotonic() + 30
         for address in self.addresses:
             while '"true"' not in self.curl(lab, f"https://{address}:2379/health"):
@@ -145,8 +146,6 @@ def etcd_pids(work):
 def main():
     sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    if WITH_PEERS and shutil.which("etcd") is None:
-        sys.exit("etcd is missing: make bench-deps")
     work = tempfile.mkdtemp(prefix="swarm-raft.", dir=FOLDER)
     try:
         disk = fdatasync_ms(work)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """run.py PROGRAMS: measures /bin/true in a new container (`docker run --rm` on the default bridge) and in a running one
-(`docker exec`). The same client alternates between swarmd and Docker's daemon (Debian's docker.io). Also measures
+(`docker exec`). The same client alternates between swarmd and Docker's daemon (newest.py). Also measures
 `swarmctl`, the start of both clients, and the runtimes without a daemon: this project's and `runc run`.
 
 Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (50) sets the
@@ -131,7 +131,7 @@ def ratio(figures, own, peer):
 def main():
     sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "dockerd", "runc"] if WITH_PEERS else ["docker"]:
+    for name in ["docker", "runc"] if WITH_PEERS else ["docker"]:
         if not shutil.which(name):
             sys.exit(f"run.py: there is no {name} here: make bench-deps, and Docker's client")
     # Stop the daemons on SIGTERM too.

@@ -62,4 +62,4 @@ class PlannerTests(unittest.TestCase):
         found = {piece.name: piece for piece in pieces.benchmarks(makefile)}
         self.assertEqual(list(found), re.findall(r"Tests/(benchmarks/\S+)\.py", makefile))
         self.assertEqual(found["benchmarks/raft"].products, {"raft-bench"})
-        self.assertEqual(found["benchmarks/raft"].dependencies, ("bench-deps",))
+        self.assertEqual(found["benchmarks/raft"].dependencies, ("newest-deps",))
