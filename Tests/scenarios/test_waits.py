@@ -1,0 +1,59 @@
+"""Commands return once their result is known. The shortest of several rounds counts, since load only adds time."""
+import time
+from collections.abc import Callable
+from datetime import datetime
+
+from harness.case import LabCase
+
+SETTLE_SECONDS = 1
+DRAIN_SECONDS = 2
+ROUNDS = 4
+
+
+def seconds_of(action: Callable[..., object], *words: object) -> float:
+    began = time.monotonic()
+    action(*words)
+    return time.monotonic() - began
+
+
+class Waits(LabCase):
+    budget_seconds = 40
+    at_once = 2
+
+    def stack(self, command: str, replicas: int = 1, version: int = 0) -> dict[str, object]:
+        return {"services": {"app": {
+            "image": "box:1", "init": True, "command": command, "environment": {"VERSION": str(version)},
+            "deploy": {"replicas": replicas, "update_config": {"monitor": "2s"}}}}}
+
+    def shortest_stop(self, command: str, rounds: int) -> float:
+        """One replica always stays, because the last one serves until it exits."""
+        self.deploy(self.stack(command, rounds + 1))
+        return min(
+            seconds_of(self.swarmctl, "service", "scale", f"{self.name}_app={count}") for count in range(rounds, 0, -1))
+
+    def test_an_unchanged_deployment_does_not_settle_again(self) -> None:
+        self.deploy(stack := self.stack("httpd -f -h /bin"))
+        self.assertTrue(any(seconds_of(self.deploy, stack) < SETTLE_SECONDS for _ in range(ROUNDS)))
+
+    def test_an_update_returns_when_the_managers_have_completed_it(self) -> None:
+        def delay(action: Callable[..., object], *words: object) -> float:
+            action(*words)
+            returned = time.time()
+            status = self.bed.get(f"/services/{self.name}_app")["UpdateStatus"]
+            return returned - datetime.fromisoformat(status["CompletedAt"]).timestamp()
+
+        self.deploy(self.stack("sleep 1000"))
+        versions = (self.stack("sleep 1000", version=number + 1) for number in range(ROUNDS))
+        self.assertTrue(any(0 < delay(self.deploy, stack) < SETTLE_SECONDS for stack in versions))
+        forced = ("service", "update", "--force", "--no-resolve-image", f"{self.name}_app")
+        self.assertTrue(any(0 < delay(self.swarmctl, *forced) < SETTLE_SECONDS for _ in range(ROUNDS)))
+
+    def test_a_task_that_listens_nowhere_is_not_drained(self) -> None:
+        self.assertLess(self.shortest_stop("sleep 1000", ROUNDS), DRAIN_SECONDS)
+
+    def test_a_tcp_server_is_drained(self) -> None:
+        self.assertGreater(self.shortest_stop("httpd -f -h /bin", 1), DRAIN_SECONDS)
+
+    def test_a_udp_server_is_drained(self) -> None:
+        server = "sh -c '(echo start 10.46.0.2; echo end 10.46.0.3; echo lease_file /l) >/c; exec udhcpd -f /c'"
+        self.assertGreater(self.shortest_stop(server, 1), DRAIN_SECONDS)
