@@ -107,6 +107,8 @@ struct Swarmd: AsyncParsableCommand {
     /// Large heaps take longer to trim. The pause is at least this many times as long as the last trim.
     private static let trimPauseFactor = 200
     private static let longestTrimPause = Duration.seconds(60)
+    /// The processor time between two trims, at least. At rest, a trim returns only pages that the next poll needs again.
+    private static let microsecondsPerTrim = 100_000
 
     /// Free blocks per size in each thread's lock-free malloc cache. A batch of writes exhausts the default of seven at
     /// once, and a manager then spends a tenth of its time in the arenas. Over time the cache of every busy thread fills
@@ -181,11 +183,13 @@ struct Swarmd: AsyncParsableCommand {
 
     private static func keepTrimmingHeaps() async throws {
         var next = Clock.now
+        var used = Glibc.clock()
         while true {
             try await PollTimer.wait(trimInterval)
             let start = Clock.now
-            guard start >= next else { continue }
+            guard start >= next, Glibc.clock() - used >= microsecondsPerTrim else { continue }
             CurrentProcess.trimHeaps()
+            used = Glibc.clock()
             next = start + min((Clock.now - start) * trimPauseFactor, longestTrimPause)
         }
     }
