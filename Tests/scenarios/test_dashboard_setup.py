@@ -5,6 +5,7 @@ import json
 import shlex
 import shutil
 import unittest
+from pathlib import Path
 
 from harness import IMAGE, ROOT, slow
 from harness.distribution import RegistryServer
@@ -36,7 +37,7 @@ volumes:
 @unittest.skipUnless(shutil.which("chromium"), "there is no chromium: make client-deps")
 @unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
 class FormsInTheDashboard(HostCase):
-    workers, budget_seconds, is_story = 1, 240, True
+    workers, budget_seconds, is_story = 1, 300, True
 
     def browse(self, story: str, **given: object) -> str:
         """Downloads go to the folder that is named after the story."""
@@ -100,7 +101,8 @@ class FormsInTheDashboard(HostCase):
         server = self.background("registry", *sshd, *options, outlives_test=True)
         self.until("sshd listens", lambda: "listening" in server.output)
         known_hosts = f"[{address}]:{SFTP_PORT} {(folder / 'host.pub').read_text()}"
-        self.browse("sftp", location=f"sftp://root@{address}:{SFTP_PORT}/{folder}/store", knownHosts=known_hosts)
+        location = f"sftp://root@{address}:{SFTP_PORT}/{folder}/store"
+        self.browse("sftp", location=location, knownHosts=known_hosts)
         checked = self.swarmctl("kit", "check", "sftp/swarm.kit")
         self.assertIn("opens the state", checked.stdout)
         self.assertNotIn("WARNING", checked.stderr)
@@ -110,6 +112,16 @@ class FormsInTheDashboard(HostCase):
         self.assertIn("/orders", self.execute(*restic, RESTIC_PASSWORD=password).stdout)
         self.browse("again")
         self.assertEqual((folder / "again/swarm.kit").read_text(), (folder / "sftp/swarm.kit").read_text())
+
+        # A kit of the command line may hold root's key, which no browser gets.
+        self.write("ssh/known_hosts", known_hosts)
+        self.execute("ssh-keygen", "-q", "-N", "", "-t", "ed25519", "-f", "ssh/id_ed25519")
+        self.execute("sh", "-c", "(echo; cat ssh/id_ed25519.pub) >>sftp/authorized.txt")
+        for node in self.nodes:
+            self.on(node, "mount", "--mkdir=0700", "--bind", folder / "ssh", Path("~root/.ssh").expanduser())
+        self.swarmctl("kit", "disable")
+        self.swarmctl("kit", "create", "root.kit", "--to", location + "2")
+        self.assertIn("none of root's", self.browse("ofRoot", location=location + "2"))
 
     def test_deployer_can_use_no_form(self) -> None:
         self.swarmctl("user", "add", "-q", "ann", "--deploy", "shop")
@@ -126,7 +138,7 @@ class FormsInTheDashboard(HostCase):
             self.on(node, "mount", "--bind", self.folder / "bin", "/usr/local/sbin")
         self.browse("s3", certificate=storages.certificate.read_text())
         self.assertTrue(storages.sizes("kit/snapshots/"))
-        kits = [base64.b64decode(path.read_text().split("-----")[2]) for path in self.folder.glob("s3/*.kit")]
+        kits = [base64.b64decode(path.read_text().split("-----")[2]) for path in self.folder.glob("s3/**/*.kit")]
         variables = [json.loads(kit.splitlines()[0])["Repository"]["Env"] for kit in kits]
         expected = [{"AWS_ACCESS_KEY_ID": f"{it}-id", "AWS_SECRET_ACCESS_KEY": f"{it}-key"} for it in ("some", "other")]
         self.assertCountEqual(variables, expected)

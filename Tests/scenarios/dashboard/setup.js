@@ -2,6 +2,7 @@
 /* global all, confirmWith, devTools, element, given, post, press, see, shootSizes, text, type, until */
 const fill = async values => { for (const [name, value] of Object.entries(values)) await type(`[name=${name}]`, value); };
 const typePassword = password => type("[autocomplete=current-password]", password);
+const saveDownloadsIn = downloadPath => devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath});
 const refusalOf = (path, wish) => post(path, wish).then(() => "", error => error.message);
 
 async function check(name) {
@@ -16,7 +17,7 @@ async function openSettings(part) {
 }
 
 async function beginKit(fields) {
-  await devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath: given.downloads});
+  await saveDownloadsIn(given.downloads);
   await openSettings("Backups");
   await see(".about", "Nothing is backed up");
   await press("Set up backups");
@@ -106,8 +107,6 @@ const stories = {
     await see("#view", "No stack follows a repository");
   },
   async sftp() {
-    const refusal = await refusalOf("setup/kit", {password: given.password, repository: {Location: given.location}});
-    if (!refusal.includes("none of root's")) throw new Error(`SFTP without a key: ${refusal}`);
     await beginKit({prefix: "sftp:", place: given.location.slice(5), KnownHosts: given.knownHosts});
     await see(".copyable code", "ssh-ed25519 ");
     await see(".cost", "shop_data");
@@ -126,7 +125,7 @@ const stories = {
     await check("backups");
   },
   async again() {
-    await devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath: given.downloads});
+    await saveDownloadsIn(given.downloads);
     await openSettings("Backups");
     await press("Download the kit");
     await typePassword(given.password);
@@ -134,6 +133,14 @@ const stories = {
     await press("Back up now");
     await confirmWith("Back up", "swarmctl kit backup");
     await see("#notice", "Saved shop_data");
+  },
+  async ofRoot() {
+    await openSettings("Backups");
+    await press("Download the kit");
+    await typePassword(given.password);
+    await press("Download");
+    await see("[role=alert].bad", "the SSH key with which the manager's root logs in");
+    return refusalOf("setup/kit", {password: given.password, repository: {Location: given.location}});
   },
   async s3() {
     await openSettings("Backups");
@@ -145,6 +152,7 @@ const stories = {
     await press("Begin and download");
     await awaitFirstBackup();
     await see(".about", "s3:s3.test/bucket/kit");
+    await saveDownloadsIn(`${given.downloads}/changed`);
     await press("Change the credentials");
     await fill({AWS_ACCESS_KEY_ID: "other-id", AWS_SECRET_ACCESS_KEY: "other-key"});
     await typePassword(given.password);
