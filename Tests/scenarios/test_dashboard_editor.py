@@ -41,8 +41,8 @@ services:
 def template(folder: Path) -> dict[str, Any]:
     """The texts and values that a user would paste. Only the images are replaced, so that no registry is asked."""
     # Dokploy's reader takes an unknown escape for a backslash.
-    source = re.sub(r'\\(.)', lambda m: m[0] if m[1] in 'btnfru"\\' else "\\" + m[0], (folder / "template.toml").read_text())
-    settings = tomllib.loads(source)
+    source = (folder / "template.toml").read_text()
+    settings = tomllib.loads(re.sub(r"\\(.)", lambda m: m[0] if m[1] in 'btnfru"\\' else "\\" + m[0], source))
     known: dict[str, str] = {}
 
     def fill(value: object) -> str:

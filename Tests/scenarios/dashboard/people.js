@@ -83,7 +83,7 @@ const roles = {
     mustLack();
     await press("Remove");
     await confirmWith("Remove", "swarmctl stack rm shop");
-    await until("the list without it", () => text("h1") === "Stacks" && text("table").includes("blog") && !text("table").includes("shop"));
+    await until("the list without it", () => text("#view h1") === "Stacks" && text("table").includes("blog") && !text("table").includes("shop"));
   },
   async held() {
     await see("#caller", "ann\ndeploys");
