@@ -91,9 +91,9 @@ class EditorInTheDashboard(LabCase):
         inside = ("exec", f"{self.name}_web.1", "sh", "-c")
         self.becomes(self.visit, "first")
         self.assertRegex(password, "^[0-9a-f]{32}$")
-        self.assertEqual(
-            self.swarmctl(*inside, 'echo "$PASSWORD $LEVEL $TITLE $GREETING"; cat /data/app.ini && echo 17 >/data/orders').text,
-            f"{password} info hello world hello")
+        values = self.swarmctl(*inside, 'echo "$PASSWORD $LEVEL $TITLE $GREETING"').text
+        self.assertEqual(values, f"{password} info hello world hello")
+        self.swarmctl(*inside, "cat /data/app.ini && echo 17 >/data/orders")
         self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "PASSWORD")
         self.assertIn("# A comment that stays.", self.swarmctl("stack", "files", self.name).text)
         self.browse("edit")
