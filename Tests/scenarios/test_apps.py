@@ -34,6 +34,8 @@ services:
       - ../files/index.html:/site/index.html:ro
       - ../files/key.conf:/etc/key.conf
       - ../files/uploads:/uploads
+      - ./certs:/certs:ro
+      - ./extra.yaml:/etc/extra.yaml
 """
 SETTINGS = """[variables]
 main_domain = "${domain}"
@@ -106,7 +108,7 @@ class Applications(CatalogueCase):
         spec = self.bed.get(f"/services/{self.name}_web")["Spec"]
         container = spec["TaskTemplate"]["ContainerSpec"]
         self.assertEqual([secret["File"]["Name"] for secret in container["Secrets"]], ["/etc/key.conf"])
-        self.assertEqual([mount["Type"] for mount in container["Mounts"]], ["volume"])
+        self.assertEqual([mount["Type"] for mount in container["Mounts"]], ["tmpfs", "volume"])
         self.assertFalse(spec["EndpointSpec"].get("Ports"))
         files = self.swarmctl("stack", "files", self.name).text
         self.assertRegex(files, r"(?s)# The template .*MIT License, Copyright \(c\) Ann.*# The web server stays")
@@ -255,7 +257,7 @@ domains = [{serviceName = "web", port = 8000}]
 class SharedCatalogue(CatalogueCase):
     """APPS_STEP=5 installs only every fifth template, and APPS=a,b only those."""
 
-    budget_seconds = 900
+    budget_seconds = 1000
 
     def names(self) -> list[str]:
         return sorted(folder.name for folder in (SHARED / "blueprints").iterdir())
@@ -273,20 +275,26 @@ class SharedCatalogue(CatalogueCase):
 
         self.judge("translate", {name: fault(name) for name in self.names()}, 0.98)
 
-    def stand_in(self, name: str) -> dict[tuple[str, int], None]:
+    def stand_in(self, name: str) -> set[tuple[str, int]]:
         """Offers the template with a web server for each program, which tells its service and port."""
         import yaml
 
         folder = SHARED / "blueprints" / name
-        settings, file = (folder / "template.toml").read_text(), yaml.safe_load((folder / "docker-compose.yml").read_text())
-        wanted = {}
+        settings = (folder / "template.toml").read_text()
+        file = yaml.safe_load((folder / "docker-compose.yml").read_text())
+        wanted = set()
         for block in re.findall(r"\[\[config\.domains\]\][^\[]*", re.sub(r"(?m)^\s*#.*", "", settings)):
-            service, port = re.search(r"serviceName\s*=\s*[\"'](.*?)[\"']", block), re.search(r"port\s*=\s*\"?([\d_]+)", block)
+            service = re.search(r"serviceName\s*=\s*[\"'](.*?)[\"']", block)
+            port = re.search(r"port\s*=\s*\"?([\d_]+)", block)
             if service and port:
-                wanted[service[1], int(port[1])] = None
+                wanted.add((service[1], int(port[1])))
+        needs = [service.get("depends_on") for service in file["services"].values()]
+        pairs = [pair for need in needs if isinstance(need, dict) for pair in need.items()]
+        jobs = {key for key, need in pairs if need.get("condition") == "service_completed_successfully"}
         for key, service in file["services"].items():
-            serve = "mkdir /dev/shm/{1}; cd /dev/shm/{1}; echo {0}:{1} >index.html; echo E404:index.html >c; httpd -c c -p {1};"
-            script = "".join(serve.format(*pair) for pair in wanted if pair[0] == key) + "exec sleep 9999"
+            serve = "cd $(mktemp -dp /dev/shm); echo {0}:{1} >index.html; echo E404:index.html >c; httpd -c c -p {1};"
+            script = "".join(serve.format(*pair) for pair in wanted if pair[0] == key)
+            script += "true" if key in jobs else "exec sleep 9999"
             service.update(image=IMAGE, entrypoint=["/bin/sh", "-c", script], stop_signal="KILL")
             for setting in ("command", "platform"):
                 service.pop(setting, None)

@@ -11,8 +11,8 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     package static let configuration = CommandConfiguration(
         commandName: "install", abstract: "Deploy an application as a new stack",
         discussion: """
-            Shows the plan, asks, stores the generated passwords as the stack's variables, and deploys. It never changes a \
-            running stack. After `stack rm`, it deploys that stack's last files and variables again, over its volumes.
+            Shows the plan, asks, stores the generated passwords as the stack's variables, and deploys. It never \
+            changes a running stack. After `stack rm`, it deploys that stack's last files and variables again, over its volumes.
 
             EXAMPLES
               swarmctl app install wordpress --host blog.example.com
@@ -54,6 +54,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     package func run(_ engine: EngineClient) async throws {
         let choices = Application.Choices(stack: name, host: httpHost, values: given, protects: protect)
         let app = try Application(application, in: try await source.open(), choices)
+        if httpHost != nil, !app.needsHost { Console.warning("--host has no effect: \(application) uses no host name") }
         if let to { return try write(app, to: to) }
         let resumes = try await app.hasLeftData(engine)
         var stack = try await KeptStack(app.name, engine)

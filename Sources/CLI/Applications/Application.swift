@@ -39,7 +39,8 @@ package struct Application {
         (self.id, self.choices, name) = (id, choices, choices.stack ?? id.replacing(".", with: "-"))
         let (host, entry) = (try HostName(choices.host ?? "your-host.example").description, catalogue.entry(id))
         let origin = TerminalText.line(Self.heading(of: id) + "\(catalogue.origin). \(catalogue.licence)")
-        title = ["\(entry.name ?? id) \(entry.version ?? ""): \(entry.description ?? "")", String(origin.dropFirst(2))]
+        let label = String("\(entry.name ?? id) \(entry.version ?? "")".stripped)
+        title = [label + (entry.description.map { ": " + $0 } ?? ""), String(origin.dropFirst(2))]
         let login =
             choices.protects == true ? "admin:" + DoorPassword.hash(doorPassword, salt: TemplateValues.random(16)) : nil
         let (settings, named): (TemplateSettings, [ComposeOutline.Variable])
@@ -75,6 +76,8 @@ package struct Application {
                 if token.jwtKey == nil { variables[key] = token.text }
             }
             files[".env"] = variables.keys.sorted().map { $0 + "\n" }.joined() + Self.envFile(values)
+            let first = try Self.project(compose, files).load(stack: name, stored: StoredVariables(variables)).plan
+            for path in first.missingFiles { files[path] = "" }
             plan = try Self.project(compose, files).load(stack: name, stored: StoredVariables(variables)).plan
             if let service = plan.services.first(where: { $0.build != nil }) {
                 throw CommandFailure("the service \(service.key) has to be built")
@@ -102,10 +105,9 @@ package struct Application {
         return project
     }
 
-    /// Refuses choices that are missing, or would have no effect.
+    /// Refuses a missing host name, and a password that would protect nothing.
     package func checkChoices() throws {
         if needsHost, choices.host == nil { throw CommandFailure("\(id) needs a host name: add --host NAME") }
-        if !needsHost, choices.host != nil { throw CommandFailure("\(id) uses no host name: leave out --host") }
         if hosts.isEmpty, choices.protects == true { throw CommandFailure("\(id) has no address to protect") }
     }
 
@@ -162,6 +164,18 @@ package struct Application {
 }
 
 extension StackPlan {
+    /// Docker creates any missing source. Here only a folder that a service writes to becomes a volume.
+    fileprivate var missingFiles: [String] {
+        let binds = services.flatMap { service in
+            service.relativeBinds.flatMap { bind in
+                service.spec.task.container.mounts.filter { $0.target == bind.target }.map { (bind.writtenPath, $0) }
+            }
+        }
+        let volumes = binds.filter { !$1.readOnly && !$1.namesFile }.map { $0.0 + "/" }
+        return binds.filter { path, _ in path.hasPrefix("./") && !volumes.contains { (path + "/").hasPrefix($0) } }
+            .map { String($0.dropFirst(2)) + ($1.namesFile ? "" : "/.keep") }
+    }
+
     var addresses: [String] {
         services.flatMap(\.spec.httpRoutes).flatMap { route in
             route.hosts.map { "\($0.isPrivate ? "http" : "https")://\($0)\(route.path)" }
