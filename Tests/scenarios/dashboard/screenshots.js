@@ -61,7 +61,7 @@ await screen(1360, 760);
 await press("shop");
 await press("Edit");
 const source = await until("the stack's text", composeText);
-await type("[name=compose]", source.replace("shop/web:2.4", "shop/web:2.5").replace("replicas: 3", "replicas: 4"));
+await type("[name=compose]", source.replace(/^#.*\n/, "").replace("shop/web:2.4", "shop/web:2.5").replace("replicas: 3", "replicas: 4"));
 await press("Show the difference");
 await see(".output", "shop/web:2.5");
 await shoot(`${folder}/stack`);

@@ -37,6 +37,7 @@ const stories = {
     return all(".steps a").map(node => node.innerText).join(", ");
   },
   async receiver() {
+    await devTools("Emulation.setEmulatedMedia", {features: [{name: "prefers-color-scheme", value: "dark"}]});
     await openSettings("Notifications");
     await press("Add a receiver");
     await fill({Name: "ops", URL: "<img id=markup src=x>"});
