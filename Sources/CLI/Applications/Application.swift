@@ -47,10 +47,11 @@ package struct Application {
         do {
             let text = try catalogue.text("template.toml", of: id)
             let original = try catalogue.text("docker-compose.yml", of: id)
-            // This reader also words the faults of YAML, and limits what aliases expand to.
+            // This reader also words the faults of YAML.
             named = try ComposeOutline(ComposeFile(name: "docker-compose.yml", bytes: Array(original.utf8)), dotEnv: [])
                 .variables
-            let needed = named.filter { $0.fallback == nil }.map(\.name)
+            let needed =
+                named.filter { $0.fallback == nil }.map(\.name) + (original.contains(/- ["']?~\//) ? ["HOME"] : [])
             settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:], needed: needed)
             (hosts, domains) = (Set(settings.routes.map(\.host.description)), settings.domains)
             // Dokploy serves plain HTTP by default, but the front door redirects a public name to HTTPS.

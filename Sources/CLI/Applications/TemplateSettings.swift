@@ -44,6 +44,8 @@ struct TemplateSettings {
         try values.define(definitions)
         for entry in entries { try addRoute(entry) }
         try readEnvironment(root["config"]?["env"], given: given.filter { !values.given.contains($0.key) })
+        // Dokploy runs Compose as root.
+        if needed.contains("HOME"), environment["HOME"] == nil { environment["HOME"] = "/root" }
         // Dokploy leaves a variable empty that `env` does not pass on, even if it is a password.
         for name in needed + given.keys where environment[name] == nil { environment[name] = values.variables[name] }
         for mount in root["config"]?["mounts"]?.items ?? [] {

@@ -58,7 +58,7 @@ final class TemplateValues {
 
     /// Replaces each `${NAME}` for which `value` has one.
     func replacing(in text: String, _ value: (String) throws -> String?) throws -> String {
-        try text.replacing(/\$\{([^}]{1,500}+)\}/.matchingSemantics(.unicodeScalar)) {
+        try text.replacing(/\$\{([^}$]++)\}/.matchingSemantics(.unicodeScalar)) {
             try spend(try value(String($0.1)) ?? String($0.0))
         }
     }

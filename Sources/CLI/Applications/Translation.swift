@@ -17,7 +17,11 @@ struct Translation {
     static func text(of compose: String, _ settings: TemplateSettings, login: String?, isRetry: Bool = false) throws
         -> String
     {
-        guard let root = try YAMLParser(compose).nextDocument(), let services = root["services"] else {
+        var room = AppLimits.fileBytes
+        guard let root = try YAMLParser(compose).nextDocument(), root.fits(into: &room) else {
+            throw CommandFailure("docker-compose.yml is empty, or too long with its aliases replaced")
+        }
+        guard let services = root["services"], !services.pairs.isEmpty else {
             throw CommandFailure("docker-compose.yml has no services")
         }
         if let route = settings.routes.first(where: { services[$0.service] == nil }) {
@@ -100,6 +104,11 @@ extension YAMLNode {
     fileprivate var lastLine: Int { end.column == 1 ? end.line - 1 : end.line }
     fileprivate var hasAnchor: Bool { anchor != nil || (items + pairs.map(\.value)).contains(where: \.hasAnchor) }
     fileprivate var merged: [YAMLNode] { pairs.filter { $0.key.text == "<<" }.flatMap { [$1] + $1.items } }
+
+    fileprivate func fits(into room: inout Int) -> Bool {
+        room -= 1 + (text?.utf8.count ?? 0)
+        return room >= 0 && (items + pairs.flatMap { [$0, $1] }).allSatisfy { $0.fits(into: &room) }
+    }
 
     fileprivate subscript(key: String) -> YAMLNode? {
         pairs.first { $0.key.text == key }?.value ?? merged.compactMap { $0[key] }.first

@@ -112,7 +112,8 @@ import Testing
 
     @Test(arguments: [
         "volumes: [/var/run/docker.sock:/s]", "use_api_socket: true", "volumes: [/srv:/srv]", "privileged: true",
-        "cap_add: [NET_ADMIN]", "devices: [/dev/sda]", "network_mode: host", "pid: host", "x-http: bank.com",
+        "cap_add: [NET_ADMIN]", "volumes:\n    - ~/x:/x", "devices: [/dev/sda]", "network_mode: host", "pid: host",
+        "x-http: bank.com",
         "volumes: [v:/v]\nvolumes: {v: {external: true, name: shop_data}}",
         "volumes: [v:/v]\nvolumes: {v: {driver_opts: {type: none, o: bind, device: /etc}}}",
         "networks: [n]\nnetworks: {n: {external: true}}", "secrets: [s]\nsecrets: {s: {external: true}}",
@@ -141,6 +142,9 @@ import Testing
         #expect(await refusal("a = ").hasPrefix("the template app cannot be used: template.toml: line 1"))
         #expect(await refusal("", "services: [").contains("docker-compose.yml:"))
         #expect(await refusal(Self.route, "services: {db: {image: db}}").contains("the service web"))
+        #expect(await refusal("", "services:\n").contains("has no services"))
+        let aliases = (1...40).map { "x-\($0): &a\($0) [*a\($0 - 1), *a\($0 - 1)]\n" }.joined()
+        #expect(await refusal("", Self.web + "x-0: &a0 1\n" + aliases).contains("too long"))
         let doubling = (1...40).map { "v\($0) = '${v\($0 - 1)}${v\($0 - 1)}'\n" }.joined()
         #expect(await refusal("[variables]\nv0 = 'xx'\n" + doubling).contains("too long"))
     }
