@@ -39,7 +39,8 @@ function inviteUser(refresh) {
       .map(([value, text]) => element("option", {value}, text)));
   role.oninput = () => { stacks.parentNode.hidden = stacks.disabled = role.value === "admin"; };
   const costs = {
-    deploy: "A deployer also reads the logs of these stacks, and enters their containers. * stands for any text.",
+    deploy: "A deployer also reads the logs of these stacks, and enters their containers. * stands for any text. "
+      + "If a stack has a domain or publishes a port, also use “Allow a stack more” on this page, or they cannot deploy it.",
     view: "A viewer sees no logs, variables or secrets. * stands for any text.",
     admin: "An administrator may do everything, and so is root on every node.",
   };
