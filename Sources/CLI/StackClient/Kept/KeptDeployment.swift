@@ -52,9 +52,10 @@ package struct KeptDeployment: Sendable {
         let preview = try await dryRun.preview()
         var questions: [String] = []
         if known?.contains(stack.version) == false, !stack.textDifference.isEmpty {
-            let author = stack.exportNotes == nil ? stack.view.Author.map { ", last by \($0)" } ?? "" : ""
+            let author = stack.exportNotes == nil ? stack.view.Author.map { " (last deployed by \($0))" } ?? "" : ""
             questions.append(
-                "Stack \(stack.name) has been deployed since this edit began\(author). This overwrites its text")
+                "The files of stack \(stack.name), or your right to read them, have changed since this edit began"
+                    + "\(author). This overwrites them")
         }
         if stack.project.isUntrusted || isTemplate, !dryRun.survey.isDeployer {
             let survey = dryRun.survey
