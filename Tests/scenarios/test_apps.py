@@ -156,6 +156,13 @@ class Applications(CatalogueCase):
         self.fails_with("leads out of", self.app, "show", "linked")
         self.offer(template("parent", SITE + "      - ..:/parent:ro\n"))
         self.fails_with("--allow-host-access", self.install, "parent", *host, "--to", "project")
+        optional = "env_file: [{path: ~/.env, required: false}]"
+        for name, compose in {
+            "ships": "x-ship-files: true\n" + SITE + "      - ./../../root/.ssh:/keys:ro\n",
+            "optional": SITE.replace("env_file: .env", optional),
+        }.items():
+            self.offer(template(name, compose))
+            self.fails_with("--allow-host-access", self.install, name, *host, "--to", "project")
         self.assertFalse((self.folder / "project").exists())
 
         self.offer(template(self.name, SITE + f"      - {private}:/private:ro\n"))
@@ -163,6 +170,13 @@ class Applications(CatalogueCase):
         self.fails_with("--allow-host-access", self.install, self.name, *host)
         self.install(self.name, *host, "--allow-host-access")
         self.assertEqual(self.inside("cat /private"), "SECRET=sesame")
+
+    def test_addresses_are_those_of_the_front_door(self) -> None:
+        self.offer(template("wiki", SITE, SETTINGS.replace('"plain"', '"http://${main_domain}:8000/start"')))
+        plan = self.install("wiki", "--host", "wiki.example.com", "--dry-run").text
+        self.assertIn("TITLE=https://wiki.example.com/start", plan)
+        self.fails_with("leave out the scheme", self.install, "wiki", "--host", "https://wiki.test/", "--dry-run")
+        self.fails_with("did you mean wiki", self.app, "show", "wiik")
 
     def test_fetched_catalogue_works_without_a_network(self) -> None:
         forge = self.start_forge()

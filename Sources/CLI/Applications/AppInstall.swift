@@ -3,9 +3,11 @@ import ClusterModel
 import Compose
 import FoundationEssentials
 import Glibc
+import LinuxSystem
 import StackClient
 package import SwarmClient
 package import SwarmCommands
+import Synchronization
 
 package struct AppInstall: ClusterCommand, WaitingCommand {
     package static let configuration = CommandConfiguration(
@@ -107,7 +109,9 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     private func lines(of app: Application) -> [String] {
         let offer =
             "Many applications belong to their first visitor. With --protect, the front door asks for a password"
-        return app.lines + (app.hosts.isEmpty || protect ? [] : [offer])
+        let isOpen = app.plan.services.contains { !$0.spec.ports.isEmpty }
+        if protect { return app.lines + (isOpen ? ["--protect does not cover the published ports"] : []) }
+        return app.lines + (app.hosts.isEmpty ? [] : [offer])
     }
 
     private func lines(resuming kept: KeptDeployment, as app: Application, hosts: Set<String>) throws -> [String] {
@@ -134,20 +138,29 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         try app.checkChoices()
         let values = app.values.merging(app.variables) { $1 }.merging(["COMPOSE_PROJECT_NAME": app.name]) { $1 }
         let project = Application.project(app.compose, app.files.merging([".env": Application.envFile(values)]) { $1 })
-        // `stack deploy` binds relative paths, so the plan has to be read as it reads it.
-        let loader = ComposeLoader(stack: app.name, environment: values, folder: project.folder) { path in
-            guard let bytes = project.files[path] else { throw UnreadableFile.isMissing }
-            return bytes
+        // `stack deploy` trusts the project with the user's files and shell, so the plan has to be read as it reads it.
+        let shell = ProcessInfo.processInfo.environment
+        let foreign = Mutex(Set<String>())
+        let loader = ComposeLoader(
+            stack: app.name, environment: values.merging(shell) { $1 }, folder: project.folder
+        ) { path in
+            if let bytes = project.files[path] { return bytes }
+            if !HostAccess.isInProject(path) { foreign.withLock { _ = $0.insert(path) } }
+            throw UnreadableFile.isMissing
         }
         let plan = try loader.load(project.composeFiles)
-        try show(lines(of: app), access: HostAccess.of(plan, hosts: app.hosts))
+        let reads = foreign.withLock { $0.sorted() }.map { "it reads \($0), if that exists" }
+        try show(lines(of: app), access: HostAccess.of(plan, hosts: app.hosts) + reads)
         if dryRun { return }
+        if let name = [".env", "compose.yml"].first(where: { File.exists(folder + "/" + $0) }) {
+            throw CommandFailure("nothing was written, because \(folder)/\(name) exists: choose another folder")
+        }
         try FileManager.default.createDirectory(
             atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
         let paths = try KeptFolder(root: folder).write(project.files, around: project.folder, overwrites: false)
         // Containers read them as any user.
         for path in paths where path.hasPrefix(folder + "/files/") { chmod(path, 0o644) }
-        for name in plan.namedVariables.intersection(ProcessInfo.processInfo.environment.keys).sorted() {
+        for name in plan.namedVariables.intersection(shell.keys).sorted() {
             Console.warning("`stack deploy` would give the stack \(name) of your shell: unset it first")
         }
         app.doorLogin.forEach(Console.row)

@@ -5,6 +5,7 @@ import DockerSchema
 import Primitives
 import StackClient
 package import SwarmClient
+import SwarmCommands
 
 /// A template as a stack that can be deployed. It is read like kept files: no file or variable of this machine has a
 /// part in it. Its texts are those of the dashboard's editor.
@@ -34,10 +35,12 @@ package struct Application {
 
     package init(_ id: String, in catalogue: Catalogue, _ choices: Choices) throws {
         guard catalogue.has(id) else {
-            throw CommandFailure("there is no application \(id): `swarmctl app search` lists all")
+            let near = Misspelling.near(id, among: try catalogue.entries().compactMap(\.id)).first
+            let advice = near.map { "did you mean \($0)?" } ?? "`swarmctl app search` lists all"
+            throw CommandFailure("there is no application \(id): \(advice)")
         }
         (self.id, self.choices, name) = (id, choices, choices.stack ?? id.replacing(".", with: "-"))
-        let (host, entry) = (try HostName(choices.host ?? "your-host.example").description, catalogue.entry(id))
+        let (host, entry) = (try HostName(option: choices.host ?? "your-host.example").description, catalogue.entry(id))
         let origin = TerminalText.line(Self.heading(of: id) + "\(catalogue.origin). \(catalogue.licence)")
         let label = String("\(entry.name ?? id) \(entry.version ?? "")".stripped)
         title = [label + (entry.description.map { ": " + $0 } ?? ""), String(origin.dropFirst(2))]
@@ -58,8 +61,14 @@ package struct Application {
             var secure = Set(settings.routes.map(\.host).filter { !$0.isPrivate }.map(\.description))
             secure.formUnion(
                 settings.environment.filter { secure.contains($1) }.keys.flatMap { ["${\($0)}", "$" + $0] })
+            var addresses = Dictionary(uniqueKeysWithValues: secure.map { ($0, "https://" + $0) })
+            // Visitors reach a route's port only through the front door.
+            for route in settings.routes where route.path.isEmpty {
+                let name = route.host.description
+                addresses["\(name):\(route.port)"] = addresses[name] ?? "http://" + name
+            }
             func adapted(_ text: String) -> String {
-                text.replacing(/http:\/\/([\w.:${}-]++)/) { secure.contains(String($0.1)) ? "https://" + $0.1 : $0.0 }
+                text.replacing(/http:\/\/([\w.:${}-]++)/) { addresses[String($0.1)] ?? String($0.0) }
             }
             let written = adapted(original).replacing(
                 "../files", with: "./files")

@@ -3,12 +3,19 @@ import AccessSchema
 import ClusterModel
 import ClusterState
 import Compose
+import Primitives
 
 /// The settings of a template that reach beyond its stack, and so need the installer's consent: all that a deployer's
 /// rules refuse, except for published ports and the installer's own host names.
 enum HostAccess {
     /// A deployer gets a socket that can only view in place of these. An administrator's deployment does not.
     private static let sockets = ["/var/run/docker.sock", "/run/docker.sock", "/run/swarm/view/swarm.sock"]
+
+    /// Whether an absolute path lies below the folder in which templates are read.
+    static func isInProject(_ path: String) -> Bool {
+        let (names, folder) = (path.pathNames, Application.project("", [:]).folder.pathNames)
+        return names.starts(with: folder) && !names.contains("..")
+    }
 
     /// Judges the plan as in an empty cluster, and adds the findings of a real one.
     static func of(_ plan: StackPlan, hosts: Set<String>, _ findings: [PolicyFinding] = []) -> [String] {
@@ -25,7 +32,7 @@ enum HostAccess {
         for service in plan.services {
             var spec = service.spec
             // Without a folder on this machine, every relative bind becomes a volume.
-            let inside = service.relativeBinds.filter { plan.ships($0) || $0.writtenPath.hasPrefix("./") }
+            let inside = service.relativeBinds.filter { plan.checkout != nil || isInProject($0.path) }
             spec.task.container.mounts.removeAll { inside.map(\.target).contains($0.target) }
             refusals += rules.refusals(ofDeploying: [spec], removing: [])
             let bound = spec.task.container.mounts.compactMap(\.boundPath).filter(sockets.contains)

@@ -38,7 +38,7 @@ package struct DashboardEnable: ClusterCommand {
     }
 
     package func run(_ engine: EngineClient) async throws {
-        let host = try httpHost.map { try HostName($0) }
+        let host = try httpHost.map { try HostName(option: $0) }
         var wish = Docker.DashboardSettings(Enabled: true)
         let own = try tls.read()?.texts
         let pair = try own ?? DashboardCertificate.selfSigned(host: host?.description)

@@ -83,8 +83,10 @@ public struct Swarmctl: AsyncParsableCommand {
         let (command, type) = command(in: rest)
         rest = rest.dropFirst(command.count)
         if let fault = CommandNames.fault(of: rest.first, behind: command, type) { throw ValidationError(fault) }
-        if type is StackAllow.Type || type is AppInstall.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
-        if type is DashboardEnable.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
+        if type is StackAllow.Type { rest = StackAllow.withHostNames(Array(rest))[...] }
+        if type is AppInstall.Type || type is DashboardEnable.Type {
+            rest = StackAllow.withHostNames(Array(rest), catchesURLs: true)[...]
+        }
         let mayDiffer = rest.first?.hasPrefix("-") == true || rest.contains(where: OptionSpelling.hasTruth)
         guard mayDiffer, let type = type?.configuration.defaultSubcommand ?? type,
             type.configuration.subcommands.isEmpty

@@ -35,10 +35,13 @@ package struct StackAllow: EngineCommand {
     package init() {}
 
     /// After the command, `--host` names the daemon only with an address such as `tcp://…`, and else a host name.
-    package static func withHostNames(_ arguments: [String]) -> [String] {
-        zip(arguments, arguments.dropFirst() + [""]).map { word, next in
-            if word == "--host", !next.contains("://") { return Allowance.Kind.host.option }
-            guard word.hasPrefix("--host="), !word.contains("://") else { return word }
+    package static func withHostNames(_ arguments: [String], catchesURLs: Bool = false) -> [String] {
+        func isName(_ text: some StringProtocol) -> Bool {
+            !text.contains("://") || catchesURLs && text.hasPrefix("http")
+        }
+        return zip(arguments, arguments.dropFirst() + [""]).map { word, next in
+            if word == "--host", isName(next) { return Allowance.Kind.host.option }
+            guard word.hasPrefix("--host="), isName(word.dropFirst("--host=".count)) else { return word }
             return Allowance.Kind.host.option + word.dropFirst("--host".count)
         }
     }
