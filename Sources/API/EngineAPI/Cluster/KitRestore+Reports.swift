@@ -57,7 +57,8 @@ extension ClusterTables {
             step.Command = commands.map { Docker.Remedy("", words: $0).Command }.joined(separator: "\n")
             steps.append(step)
         }
-        let hosts = Set(routedServices.flatMap(\.spec.httpClaims).map(\.host.description)).sorted()
+        let sites = routedServices.map(\.spec) + [cluster.frontDoor.dashboardSite].compactMap { $0 }
+        let hosts = Set(sites.flatMap(\.httpClaims).map(\.host.description)).sorted()
         if !hosts.isEmpty, !recovery.isDrill {
             let entries = entryNodes.map { "\($0.hostname) (\($0.status.address))" }.joined(separator: ", ")
             add("Point the DNS records of \(hosts.joined(separator: ", ")) at the public address of \(entries)")
