@@ -2,7 +2,7 @@
 
 from .case import CLIENTS, IMAGE, LabCase, Result, basic, slow
 from .commands import TIMEOUT_SECONDS, Fault, eventually, past_moment, run, wait_for
-from .lab import PYTHON, ROOT, Lab, add_libraries
+from .lab import PYTHON, ROOT, SUPPORT, Lab, add_libraries
 from .testbed import Testbed
 
 __all__ = [
@@ -10,6 +10,7 @@ __all__ = [
     "IMAGE",
     "PYTHON",
     "ROOT",
+    "SUPPORT",
     "TIMEOUT_SECONDS",
     "Fault",
     "Lab",

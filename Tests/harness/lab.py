@@ -12,6 +12,8 @@ import urllib.parse
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+# The base classes that scenarios share, and the programs that they run in labs.
+SUPPORT = ROOT / "Tests/scenarios/support"
 # Debian's Python, which every machine has.
 PYTHON = "/usr/bin/python3"
 

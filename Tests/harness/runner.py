@@ -3,6 +3,7 @@
 import importlib
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,12 +14,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .case import LabCase
-from .lab import PYTHON, ROOT
+from .lab import PYTHON, ROOT, SUPPORT
 from .lane import BUDGETS_UNTIL_TIMEOUT
 from .outcomes import Outcome, State
 
 # For taking the lab down after a timeout.
 CLEANUP_SECONDS = 60
+# Folders that are named after the parts of the manual. The others of Tests/scenarios have commands of their own.
+PARTS = ["start", "apps", "data", "cluster", "reference"]
 
 
 @dataclass(frozen=True)
@@ -38,9 +41,15 @@ def matches(test: str, name: str) -> bool:
 
 def discover(folder: Path, names: list[str], with_slow: bool) -> list[Suite]:
     """Returns the largest budget first. A name is that of a module, a class or a test, or several joined by dots."""
-    sys.path.insert(0, str(folder))
+    folders = [folder, *(folder / part for part in PARTS)]
+    sys.path[:0] = map(str, [*folders, SUPPORT])
+    paths = sorted((path for each in folders for path in each.glob("test_*.py")), key=lambda path: path.name)
     suites = []
-    for path in sorted(folder.glob("test_*.py")):
+    for path in paths:
+        if sum(other.name == path.name for other in paths) > 1:
+            sys.exit(f"two folders have a {path.name}: rename one")
+        if re.search(r"^\s*(from|import) test_", path.read_text(), re.MULTILINE):
+            sys.exit(f"{path} imports another file of tests: move what they share to {SUPPORT}")
         for case in vars(importlib.import_module(path.stem)).values():
             if not (isinstance(case, type) and issubclass(case, unittest.TestCase) and case.__module__ == path.stem):
                 continue
@@ -55,7 +64,7 @@ def discover(folder: Path, names: list[str], with_slow: bool) -> list[Suite]:
                 if with_slow or not (hasattr(case, "is_slow") or hasattr(getattr(case, method), "is_slow"))
             ]
             if tests := [test for test in tests if not names or any(matches(test, word) for word in names)]:
-                suites.append(Suite(folder, name, case.budget_seconds, tests, "is_basic" in vars(case)))
+                suites.append(Suite(path.parent, name, case.budget_seconds, tests, "is_basic" in vars(case)))
     for word in names:
         if not any(matches(test, word) for suite in suites for test in suite.tests):
             sys.exit(f"no scenario is called {word}{'' if with_slow else '; slow ones need --all'}")
@@ -70,7 +79,7 @@ def run_suite(suite: Suite, programs: Path, log: Path) -> list[Outcome]:
     with tempfile.NamedTemporaryFile("r") as file, log.open("w") as output:
         command = ["timeout", "--foreground", "--signal=KILL", str(limit), ROOT / "Tests/harness/inside.sh"]
         command += [PYTHON, "-Bum", "harness.lane", programs.resolve(), file.name, *suite.tests]
-        environment = os.environ | {"PYTHONPATH": f"{suite.folder}:{ROOT / 'Tests'}"}
+        environment = os.environ | {"PYTHONPATH": f"{suite.folder}:{SUPPORT}:{ROOT / 'Tests'}"}
         status = subprocess.call(
             command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment, cwd=ROOT
         )

@@ -232,7 +232,7 @@ long_unit_tests() {
 # The tests of the project's own scripts: test_*.py in any folder of Tests except those with scenarios.
 script_tests() {
     local folder name start status
-    for folder in $(find Tests -name 'test_*.py' -printf '%h\n' | sort -u | grep -vxE "Tests/(scenarios|scenarios/shop|peers/.*)"); do
+    for folder in $(find Tests -name 'test_*.py' -printf '%h\n' | sort -u | grep -vxE "Tests/(scenarios|peers)/.*"); do
         name=python-${folder##*/} start=$SECONDS
         timeout --kill-after 30 240 $here/python-tests.py "$folder" "$work/$name.xml" >"$work/$name.log" 2>&1
         status=$?

@@ -15,7 +15,7 @@ import urllib.parse
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-sys.path[:0] = [str(ROOT / "Tests"), str(ROOT / "Tests/scenarios")]
+sys.path[:0] = [str(ROOT / "Tests"), str(ROOT / "Tests/scenarios/support")]
 
 from cdn_peers import Answer, Request, serving  # noqa: E402
 from harness import run  # noqa: E402

@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_dashboard.py, which names one of the stories.
+// The clicks of scenarios/cluster/test_dashboard.py, which names one of the stories.
 /* global all, confirmWith, devTools, given, openTab, press, see, shootSizes, text, type, until */
 const {stack} = given;
 const keyCodes = {Tab: 9, End: 35, Home: 36, ArrowLeft: 37, ArrowRight: 39};

@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_apps.py.
+// The clicks of scenarios/apps/test_apps.py.
 /* global all, composeText, given, post, press, see, shootSizes, text, type, until */
 await press("Apps");
 await see(".gallery", "<b id=markup>");

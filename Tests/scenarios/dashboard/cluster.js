@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_dashboard_cluster.py, which names one of the stories. It follows user.js.
+// The clicks of scenarios/cluster/test_dashboard_cluster.py, which names one of the stories. It follows user.js.
 /* global all, composeText, confirmWith, enter, given, lookSoon, mustFit, pause, press, say, see, text, type, until */
 const stories = {
   async service() {

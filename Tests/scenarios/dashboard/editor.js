@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_dashboard_editor.py, which names one of the stories.
+// The clicks of scenarios/cluster/test_dashboard_editor.py, which names one of the stories.
 /* global all, composeText, confirmWith, devTools, given, post, press, see, shootSizes, text, type, until */
 const {stack} = given;
 const strike = (key, windowsVirtualKeyCode) => devTools("Input.dispatchKeyEvent", {type: "rawKeyDown", key, windowsVirtualKeyCode});

@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_dashboard_first_hour.py, which names one of the stories.
+// The clicks of scenarios/cluster/test_dashboard_first_hour.py, which names one of the stories.
 /* global all, composeText, confirmWith, devTools, given, openTab, post, press, see, shootSizes, text, type, until */
 const editor = () => until("the editor", () => all("form.editor .CodeMirror")[0]?.CodeMirror);
 const shoot = name => shootSizes(`${given.pictures}/first-hour-${name}`);

@@ -1,4 +1,4 @@
-// The clicks of LoginPages in scenarios/test_dashboard_enabled.py, which names one of the stories.
+// The clicks of LoginPages in scenarios/cluster/test_dashboard_enabled.py, which names one of the stories.
 /* global all, given, post, press, see, shootSizes, type, until */
 const stories = {
   async welcome() {

@@ -1,4 +1,4 @@
-// The clicks of scenarios/test_dashboard_setup.py, which names one of the stories.
+// The clicks of scenarios/cluster/test_dashboard_setup.py, which names one of the stories.
 /* global all, confirmWith, devTools, element, given, post, press, see, shootSizes, text, type, until */
 const fill = async values => { for (const [name, value] of Object.entries(values)) await type(`[name=${name}]`, value); };
 const typePassword = password => type("[autocomplete=current-password]", password);

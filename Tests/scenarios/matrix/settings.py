@@ -331,16 +331,16 @@ ORCHESTRATION = [
     Setting("sticky", "swarm.sticky", {"x-sticky": True}, modes=SCALABLE, needs="volume", traits=Trait.STICKY),
     Setting("no-backup", "swarm.kit.skip swarm.stack.await-backups",
             {"x-backup": False} | deploy(labels={"swarm.stack.await-backups": "true"})),
-    # scenarios/test_kit_folders.py has the backups that these labels cause.
+    # scenarios/data/test_kit_folders.py has the backups that these labels cause.
     Setting("saved-binds", "swarm.stack.backup swarm.stack.relative",
             deploy(labels={"swarm.stack.backup": "/bound"})),
     Setting("quorum", "swarm.quorum", {"x-quorum": "members"}, modes=SCALABLE),
     Setting("disconnect", "swarm.disconnect", {"x-disconnect": {"replace-after": "1h", "stop-after": "30m"}},
             modes=SERVICES, traits=Trait.OUTLASTS_LOSS),
-    # The matrix starts the runs itself. scenarios/test_visitors.py has those that reach their timeout.
+    # The matrix starts the runs itself. scenarios/cluster/test_visitors.py has those that reach their timeout.
     Setting("schedule", "swarm.job", {"x-schedule": {"cron": "0 3 29 2 *", "timeout": "17m"}},
             check=effects.has_timeout, modes=(Mode.REPLICATED_JOB, Mode.GLOBAL_JOB), traits=Trait.SCHEDULED),
-    # scenarios/test_image_updates.py has the updates.
+    # scenarios/apps/test_image_updates.py has the updates.
     Setting("auto-update", "swarm.auto-update", {"x-auto-update": "0 3 29 2 *"}),
     Setting("rebalance", "swarm.rebalance", {"x-rebalance": "1h"}, modes=SCALABLE, excludes="volume"),
     Setting("autoscale", "swarm.autoscale", {"x-autoscale": {"min": 1, "max": 9, "memory": "150M", "down-after": "1h"}},

@@ -1,0 +1,133 @@
+"""A deployment takes the same steps with the client or the manager of a release, and behind a socket proxy."""
+
+import shutil
+import unittest
+from pathlib import Path
+
+from earlier_release import release
+
+from harness import IMAGE, LabCase, Result, slow, wait_for
+
+HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
+PROXY = """
+defaults
+  mode http
+  timeout connect 1m
+  timeout client 10m
+  timeout server 10m
+listen proxy
+  bind unix@{own}
+  http-request deny if {{ path_reg /deployments }}
+  server swarmd unix@{daemon}
+"""
+# Each hook and task notes its start. `web` notes whether `db` was healthy by then.
+DB = "rm -f /test/up; sleep 1; echo db $$V >>/test/log; touch /test/up; exec sleep 999"
+WEB = "[ $$V != broken ] || exit 1; { [ -e /test/up ] || echo early; echo web $$V; } >>/test/log; exec sleep 999"
+
+
+class DeployerCase(LabCase):
+    at_once, budget_seconds = 3, 100
+
+    def stack(self, client: list[object], *words: object, **options: object) -> Result:
+        return self.execute(*client, "stack", *words, self.name, **options)
+
+    def file(self, version: object) -> Path:
+        part = {"image": IMAGE, "environment": [f"V={version}"], "volumes": [f"{self.folder}:/test"]}
+        part |= {"stop_signal": "KILL", "deploy": {"update_config": {"monitor": "2s"}}}
+        health = {"test": "grep -q \"db $$V\" /test/log && test -e /test/up", "interval": "1s", "start_period": "5m"}
+        web = part | {"command": ["sh", "-c", WEB], "depends_on": {"db": {"condition": "service_healthy"}}}
+        web |= {"x-pre-deploy": ["sh", "-c", "echo hook $$V >>/test/log"]}
+        db = part | {"command": ["sh", "-c", DB], "healthcheck": health}
+        return self.write("compose.yml", {"services": {"db": db, "web": web}})
+
+    def check_deployments(self, *client: object) -> None:
+        """Creates, updates, repeats and rolls back a stack with a hook and a dependency."""
+        deploy = ("deploy", "--resolve-image=never", "--on-failure=rollback", "-c")
+        self.assertIn(f"Creating service {self.name}_web", self.stack([*client], *deploy, self.file(1)).stdout)
+        self.assertIn(f"Updating service {self.name}_web", self.stack([*client], *deploy, self.file(2)).stdout)
+        self.assertNotIn("Updating", self.stack([*client], *deploy, self.file(2)).stdout)
+        log = (self.folder / "log").read_text().splitlines()
+        self.assertEqual(log, [f"{who} {version}" for version in (1, 2) for who in ("db", "hook", "web")])
+        failed = self.stack([*client], *deploy, self.file("broken"), must_succeed=False)
+        self.assertEqual(failed.status, 2, failed.output)
+        self.assertIn("The stack was rolled back", failed.output)
+        services = self.bed.get("/services", filters={"label": [f"com.docker.stack.namespace={self.name}"]})
+        self.assertEqual([each["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] for each in services], [["V=2"]] * 2)
+        self.assertEqual((self.folder / "log").read_text().count("hook broken"), 1)
+
+    def check_endings(self, *client: object) -> None:
+        """Goes on with the status, a failed hook, pruning, the logs and a rollback by hand."""
+        self.check_deployments(*client)
+        status = self.execute(*client, "status", must_succeed=False)
+        self.assertEqual(status.status, 2, status.output)
+        self.assertIn(f"{self.name}_web has failed, and was rolled back", status.stdout)
+        api = {"image": IMAGE, "command": "sh -c 'echo serving; sleep 999'", "stop_signal": "KILL"}
+        path = self.write("api.yml", {"services": {"api": api | {"x-pre-deploy": "ls ${FOLDER}"}}})
+        deploy = ("deploy", "--resolve-image=never", "--on-failure=rollback", "--prune", "-c", path)
+
+        def services() -> list[str]:
+            names = self.stack([*client], "services", "--format={{.Name}}").text
+            return names.replace(f"{self.name}_", "").split()
+
+        failed = self.stack([*client], *deploy, must_succeed=False, FOLDER="/missing")
+        self.assertEqual((failed.status, services()), (2, ["db", "web"]))
+        self.assertIn("No such file", failed.output)
+        self.stack([*client], *deploy, FOLDER="/")
+        self.assertEqual(services(), ["api"])
+        self.assertIn("serving", self.stack([*client], "logs").stdout)
+        self.assertEqual(self.execute(*client, "service", "logs", "--raw", f"{self.name}_api").text, "serving")
+        self.stack([*client], "rollback")
+        self.assertEqual(services(), ["db", "web"])
+
+
+class OtherClients(DeployerCase):
+    def test_client_of_the_last_release(self) -> None:
+        self.check_deployments(release() / "swarmctl", "-H", self.bed.socket())
+
+    @slow
+    def test_client_with_its_own_ending(self) -> None:
+        self.check_endings(release("0.6.0") / "swarmctl", "-H", self.bed.socket())
+
+    @unittest.skipUnless(HAPROXY, "there is no haproxy: make test-deps")
+    def test_proxy_that_refuses_the_routes_of_deployments(self) -> None:
+        own, daemon = self.folder / "proxy.sock", self.bed.socket().removeprefix("unix://")
+        self.spawn([HAPROXY, "-db", "-f", self.write("proxy.cfg", PROXY.format(own=own, daemon=daemon))])
+        wait_for("the proxy listens", own.exists)
+        self.check_deployments(self.lab.swarmctl, "-H", f"unix://{own}")
+        self.assertEqual(self.bed.get(f"/stacks/{self.name}/deployments"), [])
+
+    def test_older_client_replaces_no_task_for_unchanged_shipped_files(self) -> None:
+        web = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "volumes": ["./www:/www:ro"]}
+        file = {"x-ship-files": True, "services": {"web": web | {"deploy": {"update_config": {"monitor": "1s"}}}}}
+        self.write("www/index.html", "first")
+        self.deploy(file)
+        client = [release() / "swarmctl", "-H", self.bed.socket()]
+        words = "--resolve-image=never", "-c", f"{self.name}.yml"
+        task = self.tasks(f"{self.name}_web")[0]["ID"]
+        self.stack(client, "deploy", *words)
+        self.assertEqual([each["ID"] for each in self.tasks(f"{self.name}_web")], [task])
+        self.write("www/index.html", "second")
+        self.stack(client, "deploy", *words)
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "cat", "/www/index.html").text, "second")
+
+
+@slow
+class OlderManagerOfDeployments(DeployerCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), release()
+        super().setUpClass()
+
+    def test_todays_client(self) -> None:
+        self.check_deployments(self.current / "swarmctl", "-H", self.bed.socket())
+
+
+@slow
+class OlderManagerWithPlans(DeployerCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
+        super().setUpClass()
+
+    def test_todays_client(self) -> None:
+        self.check_endings(self.current / "swarmctl", "-H", self.bed.socket())

@@ -1,0 +1,99 @@
+"""The guides to networks, placement, data, routes, users and git, typed in from their pages."""
+
+import shlex
+import shutil
+import unittest
+
+from guides import GuideCase
+from pushes import SSH
+
+from harness import slow
+from harness.forge import IDENTITY, Repository
+from harness.guides import Command, follow, read_page
+
+RUNNING_NODES = ("--filter", "desired-state=running", "--format", "{{.Node}}")
+
+
+@slow
+class ServiceGuides(GuideCase):
+    budget_seconds = 200
+
+    def test_deployments(self) -> None:
+        self.follow("docs/apps/deployments.md")
+
+    def test_placement(self) -> None:
+        self.follow("docs/apps/placement.md")
+
+    def test_networks(self) -> None:
+        self.follow("docs/apps/networks.md")
+
+    def test_http(self) -> None:
+        self.follow("docs/apps/http.md")
+
+
+@slow
+class VolumesGuide(GuideCase):
+    def test_volumes(self) -> None:
+        # The page's volume begins on n1.
+        self.swarmctl("node", "drain", "n2")
+        steps = read_page("docs/data/volumes.md")
+        move = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "volume move" in step.text)
+        steps.insert(move, Command("swarmctl node activate n2"))
+        follow(steps, self.folder, self.variables())
+        read = ("run", "--rm", "-v", "shop_orders:/data:ro", "shop-web:1", "cat", "/data/orders")
+        self.assertEqual(self.swarmctl(*read, node="n2").text, "one teapot")
+
+
+@slow
+class StandbyGuide(GuideCase):
+    workers = 2
+
+    def test_standby(self) -> None:
+        self.follow("docs/data/standby.md", ("ssh://root@$node", self.bed.socket("$node")))
+        # The page ends with restarting the node, which then gets the next copy.
+        (stopped,) = {"n2", "n3"} - {self.swarmctl("service", "ps", *RUNNING_NODES, "shop_web").text}
+        self.kill(stopped)
+        self.start(stopped)
+        self.becomes(lambda: f"standby on {stopped}, as of" in self.swarmctl("volume", "ls", "--cluster").text, True)
+
+
+@slow
+@unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
+class BackupsGuide(GuideCase):
+    workers = 0
+
+    def test_backups(self) -> None:
+        self.follow("docs/data/backups.md", ("/mnt/backup", str(self.folder / "backup")))
+
+
+@slow
+class UsersGuide(GuideCase):
+    def test_users(self) -> None:
+        # Ada's machine has no SWARM_HOST, which would override her context.
+        self.follow("docs/cluster/users.md", ("swarmctl --context", "env -u SWARM_HOST swarmctl --context"))
+
+
+@slow
+class GitGuide(GuideCase):
+    budget_seconds = 150
+
+    def variables(self) -> dict[str, str]:
+        return super().variables() | IDENTITY
+
+    def test_git(self) -> None:
+        forge, home, repository = self.start_forge(), self.bed.work, Repository(self.folder)
+        repository.commit({"Dockerfile": "FROM shop-web:1\n"})
+        repository.git("init", "--bare", forge.folder / "shop.git")
+        repository.git("push", "--set-upstream", forge.folder / "shop.git", "main")
+
+        self.execute("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / "ann")
+        fingerprint = self.execute("ssh-keygen", "-l", "-f", home / "ann.pub").text.split()[1]
+        enter = shlex.join([self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"])
+        (cache := home / "cache").mkdir()
+        script = SSH.format(enter=enter, cache=cache, swarmctl=self.lab.swarmctl, fingerprint=fingerprint)
+        repository.git("config", "core.sshCommand", f"sh {self.write('.git/ssh', script)}")
+        repository.git("config", "ssh.variant", "simple")
+
+        self.follow("docs/apps/git.md", ("https://git.example/shop.git", forge.url("shop.git")))
+        environment = self.bed.get("/services/shop_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
+        self.assertIn("MAIL_HOST=mail.example", environment)
