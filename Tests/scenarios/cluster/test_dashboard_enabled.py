@@ -207,7 +207,8 @@ class LoginPages(NetworkCase):
         PICTURES.mkdir(parents=True, exist_ok=True)
         self.write("password", "correct horse battery").chmod(0o600)
         server = self.background(
-            "n1", self.lab.swarmctl, "dashboard", "--listen=127.0.0.1:4104", "--password-file", self.folder / "password")
+            "n1", self.lab.swarmctl, "dashboard", "--listen=127.0.0.1:4104", "--password-file",
+            self.folder / "password")
         eventually(lambda: self.assertIn("http://", server.output))
         secret = self.swarmctl("user", "add", "ada", "--admin", "--browser", "-q").text.partition("#")[2]
         key = "41" * 20
