@@ -50,4 +50,8 @@ if grep -rnF 'Task.sleep(' Sources --exclude-dir={CLI,Tools} --exclude={Clock,Po
     echo "the daemon's code sleeps with Clock.sleep" >&2
     failed=1
 fi
+if grep -rnE '^[^/]*`swarmctl ' Sources --include='*.swift' --exclude-dir={CLI,Tools} >&2; then
+    echo "the daemon's messages take their commands from Remedy" >&2
+    failed=1
+fi
 exit $failed
