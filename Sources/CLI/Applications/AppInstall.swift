@@ -18,7 +18,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
 
             EXAMPLES
               swarmctl app install wordpress --host blog.example.com
-              swarmctl app install wordpress --host shop.example.com --name shop --protect --yes
+              swarmctl app install wordpress --host shop.example.com --protect
               swarmctl app install wordpress --host blog.example.com --to blog
             """)
 

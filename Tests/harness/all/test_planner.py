@@ -60,6 +60,7 @@ class PlannerTests(unittest.TestCase):
     def test_each_benchmark_is_a_piece(self) -> None:
         makefile = (Path(__file__).resolve().parents[3] / "Makefile").read_text()
         found = {piece.name: piece for piece in pieces.benchmarks(makefile)}
-        self.assertEqual(list(found), re.findall(r"Tests/(benchmarks/\S+)\.py", makefile))
+        # newest.py only fetches the peers.
+        self.assertEqual(list(found), re.findall(r"Tests/(benchmarks/(?!newest\.)\S+)\.py", makefile))
         self.assertEqual(found["benchmarks/raft"].products, {"raft-bench"})
         self.assertEqual(found["benchmarks/raft"].dependencies, ("newest-deps",))

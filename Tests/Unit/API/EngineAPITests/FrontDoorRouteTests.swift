@@ -109,6 +109,9 @@ import Testing
             for port: UInt16 in [443, 2377, 4101] { #expect(try await enable(port: port) == 409) }
             #expect(try await enable(host: "A.test") == 409)
             #expect(try await enable(showing: certificate + key) == 400)
+            #expect(try await enable(host: "b.test") != 200)
+            let ingress = NetworkSpec(name: "ingress", isIngress: true)
+            try await engine.cluster.apply([.create(.network(.init(id: NetworkID(value: 2), spec: ingress)))])
             for text in ["first", "second"] { #expect(try await enable(host: "b.test", showing: text) == 200) }
             let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
             let shown = try #require(status.Settings.Dashboard)

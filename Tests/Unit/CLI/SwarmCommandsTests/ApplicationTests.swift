@@ -79,8 +79,8 @@ import Testing
         let settings = "[variables]\np = '${password}'\n[config.env]\nA = '${p}'\nURL = 'db://u:${p}@db'"
         let text = "a'\"#${p}\n$x"
         for name in ["p", "A"] {
-            #expect(
-                try await application(settings, set: [name: text]).variables == ["A": text, "URL": "db://u:\(text)@db"])
+            let stored = try await application(settings, set: [name: text]).variables
+            #expect(stored == ["A": text, "URL": "db://u:\(text)@db"].merging([name: text]) { $1 })
         }
         #expect(await refusal(settings, set: ["B": "1"]).contains("has no variable B"))
     }

@@ -65,7 +65,8 @@ import Testing
         let old = serving(db).map(\.id)
         test.copyLimit = .partial
         if isDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
-        try test.play(for: 1)
+        try test.play(for: 30) { $0.phases == [.copying] }
+        try #require(test.phases == [.copying])
         try test.update(db) {
             $0.task.container.mounts[0].source = .volume(name: "orders", copiesImageContent: true)
         }

@@ -17,11 +17,15 @@ struct RemedyTests {
         "URL": "https://hooks.example.com/a",
     ]
 
+    /// What the user adds to the commands that messages only name.
+    private static let required: [Remedy: [String]] = [.addUser: ["--admin"], .createKit: ["--to", "/backups"]]
+
     @Test(arguments: Remedy.allCases)
     func swarmctlTakesEachAdvisedCommand(_ remedy: Remedy) throws {
         let blanks = remedy.rawValue.split { " =".contains($0) }.filter { $0.hasPrefix("<") }
         let values = try blanks.map { try #require(Self.samples[String($0)]) }
-        let words = remedy.words(values).dropFirst().map { Self.samples[$0] ?? $0 }
+        let advised: [String] = remedy.words(values).dropFirst().map { Self.samples[$0] ?? $0 }
+        let words = advised + (Self.required[remedy] ?? [])
         let command = try Swarmctl.parseAsRoot(try Swarmctl.placed(words))
         // A group or an unknown word would be answered with help.
         #expect(words.contains(type(of: command)._commandName), "\(words) gives \(type(of: command))")
