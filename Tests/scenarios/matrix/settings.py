@@ -358,6 +358,7 @@ ALWAYS_SET = (
 # Fields and labels without a row, and the reason.
 WITHOUT_ROW = {
     "swarm.sock": "the name of a socket, not a label",
+    "swarm.dashboard": "the name of a route's service, not a label: test_dashboard_enabled.py",
     "RegistryAuth.username RegistryAuth.password": "they need a registry: test_image_distribution.py",
     "GenericResource.names": "only nodes declare names",
     "HostSettings.realtime_runtime": "it takes from a budget of the whole machine, which tests must not change",

@@ -61,7 +61,11 @@ import Testing
 
     @Test(arguments: [true, false])
     mutating func `Only a drain moves a task whose successor needs a choice of data`(isDrain: Bool) throws {
-        let db = try test.deploy { $0.labels[SlotHomes.label] = "true" }
+        // A database's renamed volume needs a choice.
+        let db = try test.deploy {
+            $0.task.container.command = ["postgres"]
+            $0.task.container.mounts[0].target = "/var/lib/postgresql/data"
+        }
         let old = serving(db).map(\.id)
         test.copyLimit = .partial
         if isDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
