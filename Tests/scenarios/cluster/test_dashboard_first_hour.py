@@ -76,6 +76,7 @@ class FirstHourInTheBrowser(ACMECase):
         issuer = re.findall(r"(?s)-----BEGIN.*?END CERTIFICATE-----", self.chain(DASHBOARD, "n1"))[1]
         digest = "openssl x509 -pubkey -noout | openssl pkey -pubin -outform der | openssl sha256 -binary | base64"
         option = "--ignore-certificate-errors-spki-list=" + self.execute("sh", "-c", digest, input=issuer).text
+        option += f" '--host-resolver-rules=MAP *.lab.test {self.bed.address('n1')}'"
         self.write("bin/chromium", f'#!/bin/sh\nexec {shutil.which("chromium")} {option} "$@"\n').chmod(0o755)
 
     def browse(self, story: str, link: str = f"https://{DASHBOARD}/", user: str = "admin", **given: object) -> str:
@@ -83,7 +84,8 @@ class FirstHourInTheBrowser(ACMECase):
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "first_hour.js"))
         script = f"const given = {json.dumps(given, default=str)};\n{script}"
         variables = ("env", "SECONDS=240", f"PATH={self.folder}/bin:/usr/bin:/bin")
-        return self.on("n1", *variables, BROWSER, self.folder / story, link, input=script, seconds=250).text
+        # Chromium ends its requests when an interface of its machine changes, as a node's do for containers.
+        return self.on("outside", *variables, BROWSER, self.folder / story, link, input=script, seconds=250).text
 
     def visit(self, order: str = "") -> list[str]:
         curl = ("curl", "-sSf", "-m", 10, "--noproxy", "*", "--cacert", self.folder / "root.pem")
