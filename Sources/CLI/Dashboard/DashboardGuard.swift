@@ -25,6 +25,9 @@ struct DashboardCaller: Hashable {
     var site: String?
     /// The cookies by name.
     var cookies: [String: String] = [:]
+    /// A random value that the page keeps in its origin's storage. A session that began with one needs it besides its
+    /// cookie, which browsers also send to the tasks at other ports of the host.
+    var pageKey = ""
     /// The token of the link that the command printed.
     var token: String?
     var wish = Wish.cluster
@@ -151,7 +154,7 @@ struct DashboardGuard {
 
     func session(of caller: DashboardCaller, at now: Duration) -> DashboardSessions.Entry? {
         guard case .link(nil, let session) = door else {
-            return shown(by: caller).compactMap { sessions.entry($0, at: now) }.first
+            return claimed(by: caller).compactMap { sessions.entry($0, at: now) }.first
         }
         return shown(by: caller).contains(session) ? DashboardSessions.Entry(session: session, end: now) : nil
     }
@@ -168,7 +171,7 @@ struct DashboardGuard {
             return .isWrong
         }
         logOut(caller)
-        sessions.open(session, at: now)
+        sessions.open(session + caller.pageKey, at: now)
         return .enters(cookie: text(ofCookie: session, for: caller))
     }
 
@@ -190,12 +193,16 @@ struct DashboardGuard {
     /// Logs in a user whose proof the daemon has accepted.
     mutating func logIn(at seat: DashboardSeat, _ caller: DashboardCaller, session: String, at now: Duration) -> Login {
         logOut(caller)
-        sessions.open(session, seat: seat, endsWhenIdle: seat.session?.browser != nil, at: now)
+        sessions.open(session + caller.pageKey, seat: seat, endsWhenIdle: seat.session?.browser != nil, at: now)
         return .enters(cookie: text(ofCookie: session, for: caller))
     }
 
     mutating func logOut(_ caller: DashboardCaller) {
-        for session in shown(by: caller) { sessions.close(session) }
+        for session in claimed(by: caller) { sessions.close(session) }
+    }
+
+    private func claimed(by caller: DashboardCaller) -> [String] {
+        shown(by: caller).flatMap { [$0 + caller.pageKey, $0] }
     }
 
     /// The prefix keeps pages without TLS from setting the cookie (RFC 6265bis §4.1.3).

@@ -125,8 +125,14 @@ final class DashboardServer: Sendable {
         // `HEAD` is answered as `GET` is, and the connection leaves out the body. It does not use up the link.
         let isHead = request.head.method == .HEAD
         let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
-        let caller = DashboardCaller(
+        var caller = DashboardCaller(
             request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster, isBehindDoor: isBehindDoor)
+        // A WebSocket takes no headers.
+        if caller.wish == .shell { caller.pageKey = query["key"] ?? "" }
+        return await answer(route, caller)
+    }
+
+    private func answer(_ route: DashboardRoute?, _ caller: DashboardCaller) async -> DashboardAnswer {
         switch access.withLock({ $0.judge(caller, at: now) }) {
         case .refused(let reason): return .text(reason, .forbidden)
         case .isOut: return .text("log in first", .unauthorized)
@@ -331,6 +337,7 @@ extension DashboardCaller {
             let words = pair.stripped.split(separator: "=", maxSplits: 1).map(String.init)
             if words.count == 2 { cookies[words[0]] = words[1] }
         }
+        pageKey = head.headers.first(name: "x-page-key") ?? ""
         self.token = token
         self.wish = wish
         address = request.address

@@ -105,6 +105,12 @@ class DashboardAtAPort(NetworkCase):
         self.swarmctl("user", "rm", "bob")
         self.becomes(bob.name, 401)
 
+    def test_a_pages_cookie_alone_opens_nothing(self) -> None:
+        ada, page = self.visitor("ada"), ("-H", "X-Page-Key: 1-2-3")
+        self.assertEqual(ada.ask("/login", {"name": "admin", "password": PASSWORD}, *page).status, 200)
+        others = [ada.ask("/cluster", None, *options).status for options in (page, (), ("-H", "X-Page-Key: 1-2"))]
+        self.assertEqual(others, [200, 401, 401])
+
     def test_it_runs_without_root_and_outlasts_a_crash_and_a_reboot(self) -> None:
         def pids() -> list[str]:
             return self.on("n1", "pgrep", "-u", 60599, must_succeed=False).stdout.split()

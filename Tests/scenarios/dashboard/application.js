@@ -107,7 +107,7 @@ const stories = {
       if (changes.length) throw new Error(`${title} offers ${changes} to a viewer`);
     }
     for (const path of ["cluster", "history", "variables", "data"]) {
-      if (/hunter/.test(await (await fetch(`${path}?name=${stack}`)).text())) throw new Error(`${path} sends a value to a viewer`);
+      if (/hunter/.test(await (await fetch(`${path}?name=${stack}`, {headers: {"X-Page-Key": localStorage.pageKey}})).text())) throw new Error(`${path} sends a value to a viewer`);
     }
     await press("Stacks");
     await see("table", "in maintenance");

@@ -138,7 +138,7 @@ const roles = {
   async removed() {
     window.askPassword = () => {};
     await until("the login", () => all("#redeem [name=ticket]")[0].value === "");
-    await until("the end of the login", async () => (await fetch("cluster")).status === 401);
+    await until("the end of the login", async () => (await fetch("cluster", {headers: {"X-Page-Key": localStorage.pageKey}})).status === 401);
   },
 };
 

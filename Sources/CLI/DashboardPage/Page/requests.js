@@ -7,13 +7,22 @@ const pause = milliseconds => new Promise(resolve => setTimeout(resolve, millise
 const address = (path, query) => `${path}?` + Object.entries(query).filter(([, value]) => value)
   .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
 
+// A login needs this besides its cookie, which the browser also sends to other ports. It is empty if storage is forbidden.
+const pageKey = (() => {
+  try {
+    return localStorage.pageKey ??= crypto.getRandomValues(new Uint32Array(8)).join("-");
+  } catch {
+    return "";
+  }
+})();
+
 // Streams run for hours, so they pass their own abort signal instead of using the timeout.
 async function ask(path, options = {}, seconds = answerSeconds) {
   const signal = options.signal ?? AbortSignal.timeout(seconds * 1000);
-  const answer = await fetch(path, {...options, signal}).catch(error => {
+  const answer = await fetch(path, {...options, signal, headers: {"X-Page-Key": pageKey}}).catch(error => {
     if (error.name === "AbortError") throw error;
     if (error.name === "TimeoutError") throw Object.assign(new Error(`No answer within ${seconds} s.`), {isLate: true});
-    throw new Error(get("leave").hidden && get("login").hidden
+    throw new Error(get("leave").hidden && get("login").hidden && get("welcome").hidden
       ? "No answer. If the command has ended, open the link of a new `swarmctl dashboard`."
       : "The dashboard does not answer.");
   });

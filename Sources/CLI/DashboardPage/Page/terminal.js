@@ -93,7 +93,7 @@ async function openShell(place, taskID, onEnd) {
   const observer = new ResizeObserver(() => fitTerminal(xterm, place));
   observer.observe(place);
 
-  const url = new URL(`tasks/${taskID}/shell?columns=${terminal.cols}&rows=${terminal.rows}`, location.href);
+  const url = new URL(`tasks/${taskID}/shell?columns=${terminal.cols}&rows=${terminal.rows}&key=${pageKey}`, location.href);
   url.protocol = location.protocol === "https:" ? "wss:" : "ws:";
   const socket = Object.assign(new WebSocket(url), {binaryType: "arraybuffer"});
   // Messages that wait for the handshake; null after it.
