@@ -70,6 +70,8 @@ struct DashboardGuard {
     /// The cookie's name. It is unique per dashboard, because browsers share cookies between all ports of a host.
     private let cookie: String
     private let hostNames: [String]
+    /// Another name gains nothing where every page needs TLS and a login: the browser has no cookie for it.
+    private var admitsAnyName = false
     /// Set behind the front door, which adds it to each request.
     private var proof: DashboardPassword?
     /// Whether the dashboard itself, or the front door, terminates TLS.
@@ -98,12 +100,12 @@ struct DashboardGuard {
         self.isSecure = isSecure
     }
 
-    /// Admits only people who log in as themselves. At a port it refuses host names: cookies ignore ports, so a stack with
-    /// that name at the front door would get them.
+    /// Admits only people who log in as themselves.
     init(_ served: ServedDashboard) throws {
         self.init(
             name: served.host.isEmpty ? "\(served.port)" : "door", password: nil, hostNames: [served.host],
             isSecure: true)
+        admitsAnyName = served.host.isEmpty
         if !served.host.isEmpty { proof = try DashboardPassword(served.proof) }
     }
 
@@ -236,7 +238,7 @@ struct DashboardGuard {
 
     /// Whether the name needs no DNS lookup, or is one that the operator allowed.
     private func isOwn(_ name: String) -> Bool {
-        name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
+        admitsAnyName || name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
     }
 
     /// Whether the request comes from the dashboard's own page.

@@ -40,13 +40,11 @@ import Testing
 
     @Test func `It has no shared password and no rights of its own`() async throws {
         let server = try DashboardServer(try served(host: ""), loginSocket: "/nonexistent/login.sock")
-        #expect(await status(server, "/", host: "nas.lan:8443") == 403)
-        let address = "192.0.2.7:8443"
-        #expect(await status(server, "/", host: address) == 200)
+        #expect(await status(server, "/", host: "nas.lan:8443") == 200)
         for password in ["", Self.proof] {
-            #expect(await status(server, "/login", host: address, body: #"{"password":"\#(password)"}"#) == 403)
+            #expect(await status(server, "/login", body: #"{"password":"\#(password)"}"#) == 403)
         }
-        #expect(await status(server, "/cluster", host: address) == 401)
+        #expect(await status(server, "/cluster") == 401)
     }
 
     @Test func `With TLS, a cookie without the prefix does not count`() throws {
