@@ -110,6 +110,8 @@ class DashboardAtAPort(NetworkCase):
         self.assertEqual(ada.ask("/login", {"name": "admin", "password": PASSWORD}, *page).status, 200)
         others = [ada.ask("/cluster", None, *options).status for options in (page, (), ("-H", "X-Page-Key: 1-2"))]
         self.assertEqual(others, [200, 401, 401])
+        shells = [ada.ask(f"/tasks/none/shell?key={key}", None, "-H", f"Origin: {ada.url}") for key in ("1-2-3", "1")]
+        self.assertEqual([reply.status == 401 for reply in shells], [False, True])
 
     def test_it_runs_without_root_and_outlasts_a_crash_and_a_reboot(self) -> None:
         def pids() -> list[str]:
