@@ -74,6 +74,9 @@ def lost_usages(old: Json, new: Json, parent: str = "") -> Iterator[str]:
     """Yields the usages of an old command and its subcommands that the new one does not accept."""
     path = parent + old["commandName"]
     yield from (f"{path}: the name {name}" for name in sorted(names(old) - names(new)))
+    if "subcommands" not in old and "defaultSubcommand" in new:
+        # A command that has become a group passes its arguments to its default.
+        new = next(other for other in new["subcommands"] if other["commandName"] == new["defaultSubcommand"])
     old_options, new_options = options(old), options(new)
     for name, option in sorted(old_options.items()):
         yield from (f"{path} {name}: {loss}" for loss in lost_forms(option, new_options.get(name)))
