@@ -43,7 +43,11 @@ enum LateWrite {
             self = .placeAgain(node)
             return
         }
-        let former = slot.last { $0.status.container != nil && $0.desiredState != .remove && $0.id != task.id }
+        // A task on a removed node may only have been prepared, and has left nothing to return to.
+        let former = slot.last {
+            $0.status.container != nil && $0.desiredState != .remove && $0.id != task.id
+                && ($0.nodeID.flatMap { tables.nodes[$0] } != nil || isMutant("ORPHAN_HIDES_LATE_WRITE"))
+        }
         guard let home = former?.nodeID.flatMap({ tables.nodes[$0] }), home.id != node, home.isHeard else { return nil }
         let volumes = tables.unboundVolumes(of: task, on: home).filter { tables.ownVolume($0, on: home.id) != nil }
         // A rollback of a changed constraint needs the data where it is.

@@ -50,6 +50,26 @@ import Testing
         #expect(try cluster.world.stored(web).dataLosses == [])
     }
 
+    @Test mutating func aSuccessorOnARemovedNodeDoesNotHideTheVolume() throws {
+        cluster = try TransferWorld(nodes: 3)
+        cluster.hasIdentities = true
+        try cluster.set(2, .pause)
+        let web = try deploy()
+        let old = try #require(cluster.world.active(web).first)
+        try cluster.update(web) { $0.task.container.image = "v2" }
+        try cluster.play(for: 30) { $0.tables.tasks[old.id]?.isActive == false }
+        try cluster.set(2, .active)
+        try cluster.remove(1)
+        cluster.silent = [0]
+        try cluster.play()
+        try #require(cluster.world.active(web).map(\.nodeID) == [cluster.ids[2]])
+        let written = volume(of: web)
+        try cluster.report(0) { $0[written.name] = written }
+        cluster.silent = []
+        try cluster.play(for: 30)
+        #expect(cluster.world.active(web).flatMap(\.volumeBindings).map(\.volume) == ["late-1"])
+    }
+
     @Test mutating func aTaskThatNeedsNothingNewReturnsToTheVolume() throws {
         let web = try deploy()
         try cluster.update(web) { $0.task.forceUpdate += 1 }

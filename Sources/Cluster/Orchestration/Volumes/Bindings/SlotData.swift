@@ -227,7 +227,9 @@ private struct SlotPass {
         let records = own.isEmpty ? all.filter { rule.isAlone(on: mount, named: name) && isOpen($0.binding) } : own
         let present = records.filter { tables.report(of: $0) != nil }
         // The slot's other volumes may have moved while no task mounted this one. It must not start empty next to them.
-        let isLeftBehind = !own.isEmpty && found?.hasData != true
+        // Nor must a database that has a new name.
+        let isRenamedDatabase = task.spec.container.runsDatabaseServer && !isMutant("SCATTERED_VOLUME_LEFT")
+        let isLeftBehind = (!own.isEmpty || isRenamedDatabase) && found?.hasData != true
         let reachable = present.filter { isLeftBehind ? isOpen($0.binding) : isNear($0.binding) }
         var claims = (present.isEmpty ? records : reachable).map(\.binding)
         if let found, found.hasData, isOwn || found.isOffered && !present.isEmpty, own.isEmpty || !present.isEmpty {
