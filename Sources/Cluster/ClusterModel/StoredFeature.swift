@@ -212,7 +212,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .stackStop: "the stop of a stack"
         case .keptFile: "a kept file of a stack"
         case .personalLogin: "a user's password"
-        case .dashboardDoor: "the dashboard's host name"
+        case .dashboardDoor: "the enabled dashboard"
         case .unheardRemoval: "a node that was removed before it reported to a restored cluster"
         case .kitDump: "a command before the backups of a recovery kit"
         case .containerHook: "a service with post_start or pre_stop hooks"
