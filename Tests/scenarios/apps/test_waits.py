@@ -48,6 +48,18 @@ class Waits(LabCase):
         forced = ("service", "update", "--force", "--no-resolve-image", f"{self.name}_app")
         self.assertTrue(any(0 < delay(self.swarmctl, *forced) < SETTLE_SECONDS for _ in range(ROUNDS)))
 
+    def test_the_former_version_answers_no_request_after_a_start_first_update(self) -> None:
+        """The last old task is withdrawn as the update completes, and the nodes need a moment to learn of that."""
+        for version in range(2):
+            stack = self.stack(f"sh -c 'mkdir /v; echo {version} >/v/index.html; exec httpd -f -h /v'")
+            app = stack["services"]["app"]
+            app["ports"], app["deploy"]["update_config"]["order"] = [f"{self.port}:80"], "start-first"
+            self.deploy(stack)
+        returned = time.time()
+        self.assertEqual({self.page().strip() for _ in range(10)}, {"1"})
+        completed = datetime.fromisoformat(self.bed.get(f"/services/{self.name}_app")["UpdateStatus"]["CompletedAt"])
+        self.assertGreater(returned - completed.timestamp(), SETTLE_SECONDS / 2)
+
     def test_a_task_that_listens_nowhere_is_not_drained(self) -> None:
         self.assertLess(self.shortest_stop("sleep 1000", ROUNDS), DRAIN_SECONDS)
 

@@ -8,6 +8,9 @@ public struct Settling: Sendable {
     /// The tasks of the newest specs at the last poll, by service.
     private var tasks: [String: [TaskFacts]]?
     private var stableSince = Duration.zero
+    /// Whether a task of an earlier spec still runs. A start-first update withdraws its last one only as it completes, and
+    /// the nodes lead clients there until they learn of that.
+    private var mayServeOutdated = false
 
     /// - Parameter isUnchanged: whether the command has changed no service. Only then does the time before the first poll
     ///   count, since that needs a comparison with the nodes' clocks.
@@ -19,6 +22,7 @@ public struct Settling: Sendable {
     ///   - now: the time since the wait began.
     ///   - date: the wall clock's time.
     public mutating func note(_ services: [ServiceFacts], at now: Duration, date: Timestamp) {
+        mayServeOutdated = services.contains { $0.tasks.contains { !$0.isCurrent && $0.state == .running } }
         var found: [String: [TaskFacts]] = [:]
         for service in services { found[service.id] = service.tasks.filter(\.isCurrent) }
         if found == tasks { return }
@@ -32,6 +36,6 @@ public struct Settling: Sendable {
 
     /// Tasks that keep changing, such as those of a scheduled job, prolong the wait by at most the settling time.
     public func isOver(convergedSince: Duration, at now: Duration) -> Bool {
-        now - min(convergedSince, stableSince) >= WaitLimits.settleTime
+        now - (mayServeOutdated ? convergedSince : min(convergedSince, stableSince)) >= WaitLimits.settleTime
     }
 }

@@ -50,6 +50,16 @@ import Testing
         #expect(found == expected)
     }
 
+    @Test(arguments: [(5000, 5500), (5800, 5800), (7500, 6500)])
+    func aWithdrawnPredecessorMayStillGetClients(stop: Int, expected: Int) {
+        let found = success(.update) { now in
+            var old = task("old", now < stop ? .running : .shutdown, since: -60_000)
+            (old.isCurrent, old.desiredState) = (false, now < 5000 ? .running : .shutdown)
+            return web([old, task("a", since: 0)], now < 5500 ? .updating : .completed)
+        }
+        #expect(found == expected)
+    }
+
     @Test func aTaskThatFailsWhileSettlingIsNoSuccess() {
         let found = success(.update) { now in web([task("a", now < 900 ? .running : .failed, since: 0)], .completed) }
         #expect(found == nil)
