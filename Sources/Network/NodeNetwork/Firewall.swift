@@ -43,6 +43,12 @@ public enum Firewall {
         return words.firstIndex(of: "packets").flatMap { words.dropFirst($0 + 1).first }.flatMap { UInt64($0) }
     }
 
+    /// A number that each change of the namespace's rules increases. It is far cheaper to read than a listing.
+    static func generation() throws(Errno) -> UInt32 {
+        var rules = try NetlinkSocket(.netfilter)
+        return try rules.rulesGeneration()
+    }
+
     /// All tables of the namespace, with handles.
     public static func ruleset() throws(Refusal) -> String {
         try run("list ruleset", flags: UInt32(NFT_CTX_OUTPUT_HANDLE | NFT_CTX_OUTPUT_STATELESS))

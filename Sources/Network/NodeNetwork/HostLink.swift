@@ -34,8 +34,8 @@ struct KernelSetting: Hashable {
 
     /// A message if the kernel's value differs, else nil.
     var difference: String? {
-        if isOptional, !File.exists(path) { return nil }
         let present = present
+        if present == nil, isOptional, !File.exists(path) { return nil }
         if isLeast, let number = present.flatMap({ Int($0) }), let least = Int(value), number >= least { return nil }
         return present == value ? nil : "\(path) is \(present ?? "unreadable") and should be \(value)"
     }

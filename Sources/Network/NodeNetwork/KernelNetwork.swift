@@ -44,6 +44,8 @@ final class KernelNetwork: Sendable {
         var text: String
         /// The listing right after the rules were set. A later difference is an external change.
         var listing: String?
+        /// The ruleset's generation when the listing was last found unchanged.
+        var generation: UInt32?
     }
 
     private struct State {
@@ -308,9 +310,13 @@ final class KernelNetwork: Sendable {
     /// - Parameter looks: whether to check previously set rules for external changes.
     func apply(_ rules: String, to table: RuleTable, looks: Bool = true) throws {
         let former = state.withLock { $0.rules[table] }
-        if !looks, former?.text == rules, former?.listing != nil { return }
+        let isSet = former?.text == rules && former?.listing != nil
+        if isSet, !looks { return }
+        // Read before the listing, so that a change between the two is found the next time.
+        let generation = isSet ? try? Firewall.generation() : nil
+        if let generation, generation == former?.generation { return }
         let listing = table.listing
-        if let listing, former?.text == rules, former?.listing == listing { return }
+        if isSet, former?.listing == listing { return state.withLock { $0.rules[table]?.generation = generation } }
         try Firewall.apply(rules)
         if let known = former?.listing, known != listing { noteRepairs(of: [table.difference]) }
         let now = table.listing

@@ -67,8 +67,7 @@ final class KernelSlot: Sendable {
     /// Restores the accept rules that a reload of the host's firewall has removed, without waiting for the next repair.
     func followHostRules(isUrgent: Bool = false) throws {
         guard let present = kernel.withLock({ $0 }) else { return }
-        var rules = try NetlinkSocket(.netfilter)
-        let generation = try rules.rulesGeneration()
+        let generation = try Firewall.generation()
         if hostRules.withLock({ $0.hasSettled(at: generation, isUrgent: isUrgent) }) {
             try present.followHostFirewall()
         }

@@ -341,9 +341,6 @@ extension ServiceTranslator {
     }
 
     private func generation(in namespace: SharedDescriptor, _ thread: NamespaceThread) -> UInt32? {
-        try? thread.inside(namespace) {
-            var rules = try NetlinkSocket(.netfilter)
-            return try rules.rulesGeneration()
-        }
+        try? thread.inside(namespace) { try Firewall.generation() }
     }
 }
