@@ -113,12 +113,17 @@ func folder(of target: String, in root: String = "Sources") -> String {
     return "\(root)/\(subject.key)/\(target)"
 }
 
-func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
+/// - Parameter startsFast: whether generic types name their conformances in code. Otherwise the runtime scans all of
+///   the program's conformances at each type's first use, which is most of a short command's time.
+func module(
+    _ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed, startsFast: Bool = false
+) -> Target {
+    let accessors = SwiftSetting.unsafeFlags(["-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"])
     // Unoptimized files repeat many helper functions. The linker drops those that have a section of their own.
     let sections: [SwiftSetting] = goal == .none ? [.unsafeFlags(["-Xfrontend", "-function-sections"])] : []
     return .target(
         name: name, dependencies: dependencies, path: folder(of: name),
-        swiftSettings: settings + [goal.setting] + sections)
+        swiftSettings: settings + [goal.setting] + sections + (startsFast ? [accessors] : []))
 }
 
 /// - Parameter exports: a script in `StaticLibraries` that limits the names which the stripped program keeps for backtraces.
@@ -229,7 +234,7 @@ let core: [Target] = [
     tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
-    module("DockerSchema", ["Primitives", "ClusterModel"]),
+    module("DockerSchema", ["Primitives", "ClusterModel"], startsFast: true),
     module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
     module(
         "Updating",
@@ -452,7 +457,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
-        ], for: .size),
+        ], for: .size, startsFast: true),
     module("LocalLab", ["Primitives", "LinuxSystem", "SwarmClient", argumentParser], for: .none),
     module(
         "MachineSetup",
