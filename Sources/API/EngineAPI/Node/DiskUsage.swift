@@ -47,8 +47,15 @@ extension EngineAPI {
     /// Timeout for the managers to say what they need. A full disk, for which people ask, may have cost them their leader.
     private static let needsTimeout = Duration.seconds(3)
 
+    /// A cancelled question answers with what this node knows by itself, which `withTimeout` would drop.
     static func askingBriefly(_ ask: @escaping @Sendable () async throws -> Set<String>) async throws -> Set<String> {
-        try await withTimeout(needsTimeout, ask) { throw Failure(.unavailable, "the managers do not answer") }
+        let question = Task { try await ask() }
+        let timer = Task {
+            try await Clock.sleep(for: needsTimeout)
+            question.cancel()
+        }
+        defer { timer.cancel() }
+        return try await question.value
     }
 
     private func containerUsage(of all: [ContainerDetails], for client: RequestTarget) async -> [Docker

@@ -197,6 +197,16 @@ import Testing
         }
     }
 
+    @Test(.timeLimit(.minutes(1))) func diskUsageIsShownWhileTheManagersAreSilent() async throws {
+        try await FakeEngine.serve(clusterVolumes: FakeClusterVolumes(named: nil)) { engine in
+            _ = try await engine.volumes.create("data", VolumeDefinition(labels: [:]))
+            await engine.volumes.noteTask(in: "data")
+            let path = "/system/df?type=volume&prunable=1"
+            let usage: Docker.DiskUsage = try await TestClient(engine: engine).send("GET", path).decoded()
+            #expect(usage.PrunableVolumesSize == 0)
+        }
+    }
+
     @Test(arguments: ["swarm.backup", "swarm.backup.at", "swarm.standby"])
     func aVolumeIsNotCreatedWithAPolicyLabel(label: String) async throws {
         try await FakeEngine.serve { engine in

@@ -6,10 +6,12 @@ import Primitives
 /// Nodes with fixed answers about their volumes.
 public struct FakeClusterVolumes: ClusterVolumePort {
     private let readings: [String: [VolumeReading]]
-    private let named: NamedVolumes
+    private let named: NamedVolumes?
 
-    /// - Parameter readings: by host name. Other nodes do not answer.
-    public init(readings: [String: [VolumeReading]] = [:], named: NamedVolumes = .named([])) {
+    /// - Parameters:
+    ///   - readings: by host name. Other nodes do not answer.
+    ///   - named: nil for managers that are silent until the question is cancelled.
+    public init(readings: [String: [VolumeReading]] = [:], named: NamedVolumes? = .named([])) {
         self.readings = readings
         self.named = named
     }
@@ -28,7 +30,11 @@ public struct FakeClusterVolumes: ClusterVolumePort {
 
     public func estimates(of names: [String], on node: Node, timeout: Duration) async throws -> [BackupEstimate] { [] }
 
-    public func namedVolumes() -> NamedVolumes { named }
+    public func namedVolumes() async -> NamedVolumes {
+        if let named { return named }
+        while !Task.isCancelled { try? await Task.sleep(for: .seconds(1)) }
+        return .unknown(reason: "no manager has answered")
+    }
 }
 
 extension FakeCluster {
