@@ -12,8 +12,8 @@ public struct Settling: Sendable {
     /// the nodes lead clients there until they learn of that.
     private var mayServeOutdated = false
 
-    /// - Parameter isUnchanged: whether the command has changed no service. Only then does the time before the first poll
-    ///   count, since that needs a comparison with the nodes' clocks.
+    /// - Parameter isUnchanged: whether the command has changed or removed no service. Only then does the time before the
+    ///   first poll count, since that needs a comparison with the nodes' clocks.
     public init(isUnchanged: Bool = false) { self.isUnchanged = isUnchanged }
 
     /// Call at each poll.
@@ -28,7 +28,9 @@ public struct Settling: Sendable {
         if found == tasks { return }
         stableSince = now
         if tasks == nil, isUnchanged, !services.contains(where: { $0.isFailing(at: date) }) {
-            let ages: [Duration] = found.values.joined().map { date - ($0.since ?? date) }
+            var ages: [Duration] = found.values.joined().map { date - ($0.since ?? date) }
+            // A detached command may have just changed ports or routes, which the nodes have yet to learn.
+            ages += services.compactMap(\.updatedAt).map { date - $0 }
             stableSince -= max(.zero, ages.min() ?? WaitLimits.settleTime)
         }
         tasks = found

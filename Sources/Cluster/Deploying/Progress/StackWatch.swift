@@ -38,7 +38,8 @@ public struct StackWatch: Sendable {
         (self.stack, self.timeout, countsAllFailures) = (stack, timeout, plan.countsAllFailures)
         commands = NewCommandWatch(timeout: timeout)
         let services = plan.services.filter { $0.action != .remove }
-        settling = Settling(isUnchanged: !services.isEmpty && !services.contains { $0.action.isChange })
+        let changes = plan.services.contains { $0.action.isChange || $0.action == .remove }
+        settling = Settling(isUnchanged: !services.isEmpty && !changes)
         // These have until the timeout, since their database may be anywhere.
         let patient: Set<String> =
             plan.countsAllFailures ? [] : guests.union(services.filter { !$0.isMonitored }.map(\.name))

@@ -20,8 +20,10 @@ import Testing
     }
 
     /// - Returns: the milliseconds after which the deployment succeeds.
-    private func success(_ action: PlannedService.Action, _ facts: (Int) -> ServiceFacts) -> Int? {
-        let plan = DeploymentPlan(services: [PlannedService("web", action)])
+    private func success(
+        _ action: PlannedService.Action, besides others: [PlannedService] = [], _ facts: (Int) -> ServiceFacts
+    ) -> Int? {
+        let plan = DeploymentPlan(services: others + [PlannedService("web", action)])
         var watch = StackWatch(stack: "shop", timeout: .seconds(10), plan: plan)
         return stride(from: 0, through: 10_000, by: 100).first { now in
             watch.judge([facts(now)], at: .milliseconds(now), date: Self.time(now)).verdict == .converged
@@ -31,6 +33,18 @@ import Testing
     @Test(arguments: [(-60_000, 0), (-300, 700), (60_000, 1000)])
     func anUnchangedDeploymentWaitsOnlyForYoungTasks(since: Int, expected: Int) {
         #expect(success(.keep) { _ in web([task("a", since: since)]) } == expected)
+    }
+
+    @Test(arguments: [(-60_000, 0), (-300, 700)])
+    func anUnchangedDeploymentWaitsForADetachedChangeWithoutNewTasks(update: Int, expected: Int) {
+        var service = web([task("a", since: -60_000)])
+        service.updatedAt = Self.time(update)
+        #expect(success(.keep) { _ in service } == expected)
+    }
+
+    @Test func aDeploymentThatOnlyPrunesSettles() {
+        let removal = PlannedService("admin", .remove)
+        #expect(success(.keep, besides: [removal]) { _ in web([task("a", since: -60_000)]) } == 1000)
     }
 
     @Test func anUnchangedServiceThatHasJustFailedSettles() {
