@@ -19,6 +19,8 @@ package enum CommandLimits {
     package static func pollInterval(after waited: Duration) -> Duration {
         min(max(waited / 4, .milliseconds(pollMilliseconds / 8)), .milliseconds(pollMilliseconds))
     }
+    /// The time that the nodes get to learn of the first tasks of a service that was scaled to 0.
+    package static let firstTasksSpreadTime = Duration.milliseconds(250)
     /// For `service run` with a command: the poll interval for its task, the silence before it says what it waits for, and
     /// the wait for the managers' record of the exit.
     package static let commandPollInterval = Duration.milliseconds(100)

@@ -7,6 +7,7 @@ from harness.case import LabCase
 
 SETTLE_SECONDS = 1
 DRAIN_SECONDS = 2
+SPREAD_SECONDS = 0.25
 ROUNDS = 4
 
 
@@ -59,6 +60,16 @@ class Waits(LabCase):
         self.assertEqual({self.page().strip() for _ in range(10)}, {"1"})
         completed = datetime.fromisoformat(self.bed.get(f"/services/{self.name}_app")["UpdateStatus"]["CompletedAt"])
         self.assertGreater(returned - completed.timestamp(), SETTLE_SECONDS / 2)
+
+    def test_the_nodes_get_time_to_learn_of_a_service_that_is_scaled_from_zero(self) -> None:
+        service, stack = f"{self.name}_app", self.stack("httpd -f -h /bin", replicas=0)
+        stack["services"]["app"]["ports"] = [f"{self.port}:80"]
+        self.deploy(stack)
+        self.swarmctl("service", "scale", f"{service}=1")
+        returned = time.time()
+        [task] = self.tasks(service)
+        started = datetime.fromisoformat(task["Status"]["Timestamp"]).timestamp()
+        self.assertGreater(returned - started, SPREAD_SECONDS)
 
     def test_a_task_that_listens_nowhere_is_not_drained(self) -> None:
         self.assertLess(self.shortest_stop("sleep 1000", ROUNDS), DRAIN_SECONDS)

@@ -240,6 +240,10 @@ struct ServiceScale: EngineCommand {
                 engine: engine, options: wait, requested: requested[name], settles: false, waitsForEnds: true
             ).run(name)
         }
+        // Without an earlier task to lead them to, the nodes refuse clients until they know a new one.
+        if changes.contains(where: { $0.count > 0 && $0.service.Spec.Mode?.Replicated?.Replicas == 0 }) {
+            try await Task.sleep(for: CommandLimits.firstTasksSpreadTime)
+        }
     }
 }
 
