@@ -58,12 +58,22 @@ public struct Failure: Error, Sendable, CustomStringConvertible {
     /// What programs decide by if the code is not enough. Both are empty for most failures. See `RefusalCause`.
     public var causeName = ""
     public var causeSubject = ""
+    /// The parts of the message about a label's value, for a reader that knows the setting by another name.
+    public private(set) var label: (name: String, fault: String)?
 
     public init(_ code: Code, _ message: String, cause: (any Error)? = nil) {
         self.code = code
         self.message = message
         self.cause = cause
     }
+
+    public init(label: String, _ fault: String) {
+        self.init(.invalidArgument, "the label \(label): \(fault)")
+        self.label = (label, fault)
+    }
+
+    /// The message, without the label's name if it is about this one.
+    public func fault(of name: String) -> String { label.flatMap { $0.name == name ? $0.fault : nil } ?? message }
 
     public var description: String {
         cause.map { "\(message): \($0)" } ?? message

@@ -31,7 +31,7 @@ final class MigrationSide {
             environment: ProcessInfo.processInfo.environment.filter { $0.key.hasPrefix("DOCKER_") })
         var client = try EngineClient(
             host: address, certificates: certificates, environment: [:], remoteDaemon: dockerAddress)
-        client.namesAPIVersion = false
+        client.isDocker = true
         return client
     }
 
@@ -50,7 +50,7 @@ final class MigrationSide {
             let answer = try await manager.answer("GET", ["version"], within: MigrationLimits.answerSeconds)
             return try await manager.decoded(answer, as: Docker.VersionInfo.self).Platform.Name == "Swarm"
         } catch var failure as CommandFailure where isDocker {
-            failure.message = Self.naming(docker: failure.message) + "\nName Docker's \(role) with --from"
+            failure.message += "\nName Docker's \(role) with --from"
             throw failure
         }
     }
@@ -66,11 +66,6 @@ final class MigrationSide {
         guard try await manager.get(["info"], as: Docker.Info.self).Swarm.ControlAvailable else {
             throw CommandFailure("the daemon at \(manager.address) is not a manager of a swarm")
         }
-    }
-
-    /// Adapts the client's advice about an unreachable daemon.
-    private static func naming(docker text: String) -> String {
-        text.replacing("Is swarmd running", with: "Is Docker running").replacing("status swarmd", with: "status docker")
     }
 
     /// - Parameter images: the names to look up on each node; nil for those of this side's services.
@@ -152,7 +147,7 @@ final class MigrationSide {
             }
             engines[node.ID] = engine
         } catch {
-            faults[node.ID] = isDocker ? Self.naming(docker: "\(error)") : "\(error)"
+            faults[node.ID] = "\(error)"
         }
     }
 

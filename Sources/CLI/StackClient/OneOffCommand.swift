@@ -144,11 +144,11 @@ package struct OneOffCommand {
             pending.removeFirst()
             guard let fault else { continue }
             guard !dependency.isRequired else {
-                throw await engine.explained(
+                throw await MistakeNotices().explained(
                     CommandFailure(
                         "the command did not start: \(fault)\nTo run it regardless, add --no-deps. To change a dependency "
                             + "that runs, use `swarmctl stack deploy`."),
-                    by: snapshot.culprits(among: facts.map { [$0.id] } ?? [], snapshot.requested))
+                    by: snapshot.culprits(among: facts.map { [$0.id] } ?? [], snapshot.requested), engine)
             }
             engine.output.warning(fault)
         }

@@ -9,9 +9,11 @@ struct StackSnapshot {
     private let tasksByService: [String: [Docker.Task]]
     /// IDs of the tasks created from their service's newest spec.
     private var current: Set<String>
+    private let rollsBack: Bool
 
     /// - Parameter stack: nil for all services.
-    init(at stack: String?, _ engine: EngineClient) async throws {
+    init(at stack: String?, _ engine: EngineClient, rollsBack: Bool = false) async throws {
+        self.rollsBack = rollsBack
         let labels = stack.map { [EngineClient.stackFilter($0)] } ?? []
         services = try await engine.get(["services"], try EngineClient.filters(labels), as: [Docker.Service].self)
         // A task that only one of the two lists has does not count as done.
@@ -41,9 +43,11 @@ struct StackSnapshot {
     }
 
     private func facts(of service: Docker.Service, _ requested: [String: RequestedSpec]) -> ServiceFacts {
-        ServiceFacts(
+        var facts = ServiceFacts(
             service, tasks: tasks(of: service).all, current: current,
             isAsRequested: requested[service.ID]?.standing(of: service) == .requested)
+        facts.rollsBack = rollsBack
+        return facts
     }
 
     /// The first download or copy that a task of these services waits for.

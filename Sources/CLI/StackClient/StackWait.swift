@@ -22,8 +22,9 @@ struct StackWait {
     var guests: Set<String> = []
     /// The options that deploy a crashing program without a failure; nil if the user cannot give any.
     var detachOptions: String?
-    /// The IDs of the tasks that had not ended before the plan's first step.
-    var formerTasks: Set<String> = []
+    var data = DataWait()
+    var mistakes = MistakeNotices()
+    var rollsBack = false
     /// See ``StackWatch/watchesRollbacks``.
     var watchesRollbacks = false
     /// False after a failure, which a list of running tasks would seem to contradict.
@@ -42,11 +43,8 @@ struct StackWait {
         watch.watchesRollbacks = watchesRollbacks
         var printer = ProgressPrinter(isQuiet: options.quiet, to: engine.output)
         defer { printer.end() }
-        var data = DataWait()
-        var mistakes = MistakeNotices()
-        mistakes.livingTasks = formerTasks
         while true {
-            let look = try await StackSnapshot(at: stack, engine)
+            let look = try await StackSnapshot(at: stack, engine, rollsBack: rollsBack)
             look.confirm(&requested)
             mistakes.warnOfKills(among: look.tasks, printer, engine)
             let present = Set(look.services.map(\.ID))
@@ -94,7 +92,7 @@ struct StackWait {
     private func error(for failure: CommandFailure, _ progress: StackProgress, _ look: StackSnapshot) async -> any Error
     {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
-        var failure = await engine.explained(failure, by: culprits)
+        var failure = await mistakes.explained(failure, by: culprits, engine)
         if let detachOptions, progress.open.contains(where: \.facts.crashesInFirstVersion) {
             failure.message +=
                 "\nIf it needs a later step, such as creating its schema, use x-pre-deploy or deploy with \(detachOptions)."

@@ -7,7 +7,9 @@ extension StoredFeature {
     /// Why these features cannot be written yet: some nodes could not read them. Nodes that are down count too.
     ///
     /// Check this when proposing, never when applying, which must give the same result on every manager.
-    public static func refusal(of features: [StoredFeature], in tables: ClusterTables) -> Failure? {
+    public static func refusal(of features: [StoredFeature], in tables: ClusterTables, as name: String? = nil)
+        -> Failure?
+    {
         // Once a format is stored, nodes that cannot read it are not admitted.
         for feature in features where feature.format > tables.format {
             var older: [Node] = []
@@ -22,8 +24,8 @@ extension StoredFeature {
             let rest = older.count - names.count
             return Failure(
                 .failedPrecondition,
-                "\(feature) needs version \(feature.since) on every node: " + names.joined(separator: ", ")
-                    + (rest > 0 ? " and \(rest) more" : "")
+                "\(name ?? feature.description) needs version \(feature.since) on every node: "
+                    + names.joined(separator: ", ") + (rest > 0 ? " and \(rest) more" : "")
                     + ": upgrade it first, or \(Remedy.removeNode) one that is gone")
         }
         return nil

@@ -65,6 +65,15 @@ class Mistakes(Site):
         result = self.deploy({"services": {"worker": worker}}, "--timeout=20s", must_succeed=False)
         self.assertEqual(result.status, 3)
         self.assertRegex(result.stdout, f"(?s)no queue.*{WAITING}")
+        self.assertIn("no queue", result.stderr)
+
+    def test_one_screen_shows_the_last_lines_once(self) -> None:
+        worker = {"image": IMAGE, "command": ["sh", "-c", "date +'%T no queue'; exit 1"]}
+        path = self.write("worker.yml", {"services": {"worker": worker}})
+        deploy = self.command("swarmctl", "stack", "deploy", "--resolve-image=never", "--timeout=20s", "-c", path)
+        output = self.spawn([*deploy, self.name], stderr=subprocess.STDOUT, text=True).stdout.read()
+        self.assertEqual(output.count("no queue"), 1, output)
+        self.assertIn("no queue", self.swarmctl("stack", "status", self.name, must_succeed=False).output)
 
     def test_crashes_end_a_first_deployment_with_the_edition(self) -> None:
         file = {"x-swarm-edition": 2027, "services": {"worker": {"image": IMAGE, "command": "cat /queue"}}}

@@ -102,14 +102,14 @@ enum ServiceChanges {
 
     private static func removeUnreadProfile(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
         let profile = spec.task.container.host.appArmorProfile
-        guard !profile.isEmpty, let refusal = StoredFeature.refusal(of: [.access], in: tables) else { return [] }
+        guard !profile.isEmpty, let refusal = StoredFeature.refusal(of: [.access], in: tables, as: "it") else {
+            return []
+        }
         spec.task.container.host.appArmorProfile = ""
         if profile == HostSettings.noAppArmorProfile, tables.cluster?.spec.protections.usesAppArmor != true {
             return []
         }
-        return [
-            "for now, apparmor=\(profile) is ignored: it\(refusal.message.trimmingPrefix(StoredFeature.access.description))"
-        ]
+        return ["for now, apparmor=\(profile) is ignored: \(refusal.message)"]
     }
 
     /// Older versions kept a disabled AppArmor only as a spelling, which Docker's clients send back with every update.

@@ -78,7 +78,7 @@ struct VolumePolicy {
 
     /// Names the file's key instead of the label.
     private static func fault(_ failure: Failure, of label: String, at field: Field) -> ComposeError {
-        ComposeError("\(field.path): \(failure.message.trimmingPrefix("the label \(label): "))", at: field.place)
+        ComposeError("\(field.path): \(failure.fault(of: label))", at: field.place)
     }
 
     /// Checks the keys against the services that mount the volume.

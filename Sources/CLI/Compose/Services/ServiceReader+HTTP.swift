@@ -67,9 +67,7 @@ extension ServiceReader {
         do throws(Failure) {
             _ = try HTTPRoute.all(in: spec.labels)
         } catch {
-            let prefix = "the label \(label): "
-            let reason = error.message.dropFirst(error.message.hasPrefix(prefix) ? prefix.count : 0)
-            throw ComposeError("\(field.path): \(reason)\(field.unsetNote)", at: field.place)
+            throw ComposeError("\(field.path): \(error.fault(of: label))\(field.unsetNote)", at: field.place)
         }
     }
 

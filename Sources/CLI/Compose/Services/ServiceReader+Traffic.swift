@@ -43,30 +43,15 @@ extension ServiceReader {
         return fields
     }
 
-    /// The label for which the rules are refused; nil if it is an unknown one.
-    private var invalidLabel: String? {
-        let known = CanaryRule.Key.allCases.map(\.label)
-        let own = spec.labels.keys.filter(CanaryRule.isLabel)
-        if own.isEmpty || (try? CanaryRule(labels: spec.labels)) != nil { return Sleep.label }
-        guard own.allSatisfy({ known.contains($0) }) else { return nil }
-        let invalid = known.first { label in
-            guard let text = spec.labels[label] else { return false }
-            // A header alone is a valid rule.
-            return (try? CanaryRule(labels: [CanaryRule.Key.header.label: "X"].merging([label: text]) { $1 })) == nil
-        }
-        return invalid ?? CanaryRule.label
-    }
-
     /// Gives a label's failure the place where the file sets that label.
     private func located(_ failure: Failure, among fields: [String: Field]) -> ComposeError {
         let labels = service["deploy"]?["labels"]
         // A missing share has no place of its own.
-        if let label = invalidLabel,
+        if let (label, fault) = failure.label,
             let field = fields[label] ?? labels?[label]
                 ?? (label == CanaryRule.label ? service.written("x-canary") : nil)
         {
-            let reason = failure.message.trimmingPrefix("the label \(label): ")
-            return ComposeError("\(field.path): \(reason)\(field.unsetNote)", at: field.place)
+            return ComposeError("\(field.path): \(fault)\(field.unsetNote)", at: field.place)
         }
         let field = labels ?? service
         return ComposeError("\(field.path): \(failure.message)", at: field.place)

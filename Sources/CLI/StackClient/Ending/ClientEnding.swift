@@ -54,12 +54,8 @@ struct ClientEnding {
                 await followRollback(view, &journal)
             }
         }
-        if [.restoring, .rolledBack].contains(outcome) || partial != nil {
-            failure.message = failure.messageAfterRollback
-        }
         if let partial {
-            failure.message +=
-                "\n" + partial + (error.map { Ending.undone("\nThe stack does not work yet: \($0)") } ?? "")
+            failure.message += "\n" + partial + (error.map { "\nThe stack does not work yet: \($0)" } ?? "")
             if cause.status == .timedOut, policy.onFailure == nil {
                 failure.message += "\nIf it is only slow, deploy again with a longer --timeout."
             }
@@ -207,7 +203,8 @@ struct ClientEnding {
             let awaited = journal.requested.filter { !journal.scope.neighbours.contains($0.value.spec.Name ?? "") }
             if awaited.isEmpty { break }
             try await StackWait(
-                engine: engine, stack: plan.name, options: policy.rollbackWait, requested: awaited, listsTasks: false
+                engine: engine, stack: plan.name, options: policy.rollbackWait, requested: awaited,
+                mistakes: MistakeNotices(repeatsLines: true), rollsBack: true, listsTasks: false
             )
             .run()
         case .removeCreatedObjects:

@@ -84,7 +84,7 @@ struct Execution {
                 let sharers = Set(machine.plan.sharers.map(\.description))
                 writer = .some(try await VolumeSuccession(plan, objects).formerWriter(engine, except: sharers))
             case .observeTasks:
-                let look = try await StackSnapshot(at: plan.name, engine)
+                let look = try await StackSnapshot(at: plan.name, engine, rollsBack: journal.rollsBack)
                 look.confirm(&journal.requested)
                 self.look = look
                 // A hook runs to its end.

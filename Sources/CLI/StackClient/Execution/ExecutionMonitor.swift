@@ -13,8 +13,8 @@ struct ExecutionMonitor {
     private let reporter: DeploymentReporter
     var printer: ProgressPrinter
     private var warnings = ServiceWarnings()
-    private var data = DataWait()
-    private var mistakes = MistakeNotices()
+    private(set) var data: DataWait
+    private(set) var mistakes: MistakeNotices
     private(set) var binds: MissingBindWatch
 
     init(
@@ -23,6 +23,8 @@ struct ExecutionMonitor {
     ) {
         (self.plan, self.policy, self.binds, self.engine, self.reporter) = (plan, policy, binds, engine, reporter)
         printer = ProgressPrinter(isQuiet: policy.wait.quiet, to: engine.output)
+        data = DataWait(isUndone: policy.onFailure == .rollback)
+        mistakes = MistakeNotices(repeatsLines: policy.origin != .user)
     }
 
     func end() {
@@ -134,7 +136,7 @@ struct ExecutionMonitor {
         let requested = run.journal.requested
         let names = Set(step.dependencies.map(\.service))
         let open = StackProgress(look.facts(requested)).open.filter { names.contains($0.name) }.map(\.facts.id)
-        return await engine.explained(failure, by: look.culprits(among: open, requested))
+        return await mistakes.explained(failure, by: look.culprits(among: open, requested), engine)
     }
 
     /// Appends the log of a failed hook, and removes its job.

@@ -35,13 +35,13 @@ struct Rollout {
         -> DeploymentOutcome
     {
         do {
-            let steps = try await apply(&journal)
+            let (steps, monitor) = try await apply(&journal)
             if !journal.rollsBack { try await ending.finish(&journal) }
             recorder.enter(.watching)
             recorder.mark(.watch, "", .running)
             recorder.releaseTurn()
             if journal.scope.isWatched(wait) {
-                try await watch(steps, &journal, since: beginning)
+                try await watch(steps, after: monitor, &journal, since: beginning)
                 await notices.reportFolders(besides: deployment.knownFolders, of: journal.attempted, reporter)
                 recorder.mark(.watch, "", .done)
                 if journal.rollsBack { try await ending.finish(&journal) }
@@ -61,8 +61,8 @@ struct Rollout {
         }
     }
 
-    /// - Returns: the executed steps.
-    private mutating func apply(_ journal: inout DeploymentJournal) async throws -> DeploymentPlan {
+    /// - Returns: the executed steps, and what has shown them.
+    private mutating func apply(_ journal: inout DeploymentJournal) async throws -> (DeploymentPlan, ExecutionMonitor) {
         let (plan, removals) = (plan, deployment.survey.removals)
         recorder.plan(removals.map { DeploymentRecorder.Step(.removal, $0.Spec.Name ?? $0.ID) })
         journal.scope.changed.formUnion(removals.compactMap(\.Spec.Name))
@@ -75,9 +75,9 @@ struct Rollout {
                 .add(of: deployment.survey, &objects, &journal, reporter)
             let planner = RolloutPlanner(deployment: deployment, objects: objects, engine: engine, reporter: reporter)
             let steps = try await planner.steps(&journal)
-            try await execute(steps, &journal)
+            let monitor = try await execute(steps, &journal)
             try await StackFolder(plan, objects).record(&journal.requested, wait, engine, recorder)
-            return steps
+            return (steps, monitor)
         } catch var failure as CommandFailure where !failure.isLeftToLeader {
             if journal.rollsBack || journal.created.isEmpty { throw failure }
             let names = journal.created.map { "\($0.singular) \($0.name)" }.joined(separator: ", ")
@@ -89,7 +89,9 @@ struct Rollout {
     }
 
     /// Has the leader execute the steps. If the cluster takes no plan, this client does.
-    private mutating func execute(_ steps: DeploymentPlan, _ journal: inout DeploymentJournal) async throws {
+    private mutating func execute(_ steps: DeploymentPlan, _ journal: inout DeploymentJournal) async throws
+        -> ExecutionMonitor
+    {
         var execution = Execution(of: steps, plan, timeout: wait.limit, objects, journal, engine)
         var monitor = ExecutionMonitor(plan, deployment.policy, binds: binds, engine, reporter)
         defer {
@@ -100,11 +102,13 @@ struct Rollout {
         var executor: any PlanExecutor =
             if let leader { leader } else { ClientExecutor(deployment: deployment, engine: engine, reporter: reporter) }
         try await executor.run(&execution, &monitor)
+        return monitor
     }
 
     /// Waits until the services have converged.
     private func watch(
-        _ steps: DeploymentPlan, _ journal: inout DeploymentJournal, since beginning: ContinuousClock.Instant
+        _ steps: DeploymentPlan, after monitor: ExecutionMonitor, _ journal: inout DeploymentJournal,
+        since beginning: ContinuousClock.Instant
     ) async throws {
         // The wait's own requests report a daemon that is away, and a deployment that has ended.
         try? await recorder.report()
@@ -118,11 +122,13 @@ struct Rollout {
         }
         var stackWait = StackWait(
             engine: engine, stack: plan.name, options: wait, requested: journal.requested, notes: reporter.notes,
-            beginning: beginning, plan: steps, binds: binds, scope: scope)
+            beginning: beginning, plan: steps, binds: binds, scope: scope, data: monitor.data,
+            mistakes: monitor.mistakes, rollsBack: journal.rollsBack)
         let own = Set(plan.networks.filter { if case .created = $0 { true } else { false } }.map(\.name))
         let guests = plan.services.filter { !own.isSuperset(of: $0.networks.map(\.network)) }
         stackWait.guests = Set(guests.map(\.spec.name))
-        stackWait.formerTasks = Set(deployment.former.facts.flatMap(\.tasks).filter { !$0.state.isTerminal }.map(\.id))
+        let living = deployment.former.facts.flatMap(\.tasks).filter { !$0.state.isTerminal }
+        stackWait.mistakes.livingTasks = Set(living.map(\.id))
         if !scope.isOfCommit { stackWait.detachOptions = journal.rollsBack ? "--detach --on-failure keep" : "--detach" }
         defer { (journal.requested, journal.scope) = (stackWait.requested, stackWait.scope) }
         try await stackWait.watch()

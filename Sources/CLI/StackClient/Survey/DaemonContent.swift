@@ -29,7 +29,7 @@ struct DaemonContent {
             FileManager.default.fileExists(atPath: folder + "docker.pid"),
             var docker = try? EngineClient(host: "unix://\(folder)docker.sock", environment: [:])
         else { return [await own] }
-        docker.namesAPIVersion = false
+        docker.isDocker = true
         return await [read(docker, isDocker: true), own]
     }
 

@@ -1,5 +1,4 @@
 import ClusterModel
-import Deploying
 package import DockerSchema
 import LinuxSystem
 package import SwarmClient
@@ -8,8 +7,11 @@ package import SwarmClient
 package struct DataWait {
     /// By task ID.
     private var since: [String: ContinuousClock.Instant] = [:]
+    /// Whether a failure is rolled back. That undoes a rename, so the offered commands would act on the running task, and
+    /// `--empty` would take its data away.
+    private let isUndone: Bool
 
-    package init() {}
+    package init(isUndone: Bool = false) { self.isUndone = isUndone }
 
     /// The tasks that have waited for longer than the nodes' reports may lag.
     mutating func overdue(among tasks: [Docker.Task], at now: ContinuousClock.Instant) -> [Docker.Task] {
@@ -23,22 +25,13 @@ package struct DataWait {
         let waiting = overdue(among: tasks, at: .now)
         if waiting.isEmpty { return nil }
         let reasons = waiting.map { "\($0.place): \(TerminalText.line($0.Status.Err ?? ""))" }.sorted()
-        let offer = await engine.offerLines(for: waiting)
+        let offer =
+            isUndone && waiting.contains { $0.Status.cause == .volumeRenamed }
+            ? ["To choose its data, run `stack deploy` without --on-failure, which leaves the new task waiting."]
+            : await engine.offerLines(for: waiting)
         var failure = CommandFailure((reasons + offer).joined(separator: "\n"), status: .notReached)
         failure.awaitsChoice = true
-        if !offer.isEmpty, waiting.contains(where: { $0.Status.cause == .volumeRenamed }) {
-            failure.offerAfterRename = offer.joined(separator: "\n")
-        }
         return failure
-    }
-}
-
-extension CommandFailure {
-    /// The message for a deployment that is rolled back. That undoes a rename, so the offered commands would act on the
-    /// running task, and `--empty` would take its data away.
-    var messageAfterRollback: String {
-        let advice = "To choose its data, run `stack deploy` without --on-failure, which leaves the new task waiting."
-        return DeploymentMachine.Ending.undone(offerAfterRename.map { message.replacing($0, with: advice) } ?? message)
     }
 }
 

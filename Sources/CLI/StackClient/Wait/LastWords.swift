@@ -50,21 +50,6 @@ extension EngineClient {
             .map { TerminalText.withoutColors(String($0.prefix(LogPieces.leadingBytes.upperBound))) }
     }
 
-    /// Appends the logs of the tasks that caused a failure, because the exit code alone rarely explains it.
-    package func explained(_ failure: CommandFailure, by culprits: [Culprit], blamesSettings: Bool = true) async
-        -> CommandFailure
-    {
-        var failure = failure
-        var offered: Set<String> = []
-        for culprit in Culprit.shown(of: culprits) {
-            let task = culprit.task
-            let remedies = task.remedies(blamesSettings: blamesSettings, upgradesDatabase: culprit.upgradesDatabase)
-            let lines = await excerpt(of: task) + remedies.filter { offered.insert($0).inserted }
-            failure.message += lines.map { "\n" + $0 }.joined()
-        }
-        return failure
-    }
-
     /// The end of the log of a service's newest task that has run with this image, preferably of one that has failed.
     package func lastLines(ofService name: String, digest: String?) async -> [String] {
         let all = (try? await get(["tasks"], EngineClient.filters([("service", name)]), as: [Docker.Task].self)) ?? []

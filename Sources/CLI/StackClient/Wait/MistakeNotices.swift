@@ -11,11 +11,36 @@ package struct MistakeNotices {
     private let start = ContinuousClock.now
     private var namedFindings: Set<String> = []
     private var namedKills: Set<String?> = []
-    private let blamesSettings: Bool
+    /// The ``pattern(of:)`` of each log line that the reader of the command's error has seen.
+    private var shownLines: Set<String> = []
+    private let blamesSettings, repeatsLines: Bool
     /// The IDs of the tasks that had not ended when the command began, or at a later look.
     var livingTasks: Set<String> = []
 
-    package init(blamesSettings: Bool = true) { self.blamesSettings = blamesSettings }
+    /// - Parameter repeatsLines: whether the error is read without the progress, as that of a commit is.
+    package init(blamesSettings: Bool = true, repeatsLines: Bool = false) {
+        (self.blamesSettings, self.repeatsLines) = (blamesSettings, repeatsLines)
+    }
+
+    /// A program that fails again writes the same lines, with other times and process IDs.
+    private static func pattern(of line: String) -> String { line.filter { !$0.isNumber } }
+    private func hasShown(_ log: [String]) -> Bool { shownLines.isSuperset(of: log.map(Self.pattern)) }
+
+    /// Appends the logs of the tasks that caused a failure, because the exit code alone rarely explains it.
+    package func explained(_ failure: CommandFailure, by culprits: [Culprit], _ engine: EngineClient) async
+        -> CommandFailure
+    {
+        var (failure, offered) = (failure, Set<String>())
+        for culprit in Culprit.shown(of: culprits) {
+            let log = await engine.excerpt(of: culprit.task)
+            let remedies = culprit.task.remedies(
+                blamesSettings: blamesSettings, upgradesDatabase: culprit.upgradesDatabase)
+            if hasShown(log) { failure.shownLog += log }
+            let lines = (hasShown(log) ? [] : log) + remedies.filter { offered.insert($0).inserted }
+            failure.message += lines.map { "\n" + $0 }.joined()
+        }
+        return failure
+    }
 
     /// Whether a service's tasks run a known database, from more than one image.
     static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
@@ -67,7 +92,9 @@ package struct MistakeNotices {
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
             let isUpgrade = Self.upgradesDatabase(tasks.filter { $0.ServiceID == task.ServiceID })
             let remedies = task.remedies(blamesSettings: blamesSettings, upgradesDatabase: isUpgrade)
-            let lines = await engine.excerpt(of: task) + remedies.filter { !namedFindings.contains($0) }
+            let log = await engine.excerpt(of: task)
+            let lines = (hasShown(log) ? [] : log) + remedies.filter { !namedFindings.contains($0) }
+            if !repeatsLines, printer.isQuiet || engine.output.isMerged { shownLines.formUnion(log.map(Self.pattern)) }
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }

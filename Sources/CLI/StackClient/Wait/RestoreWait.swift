@@ -11,7 +11,8 @@ package struct RestoreWait {
     package let neighbours: Set<String>
     private let start = ContinuousClock.now
     private var watch: RestoreWatch?
-    private var mistakes: MistakeNotices?
+    private var mistakes = MistakeNotices(blamesSettings: false)
+    private let showsMistakes: Bool
     private var culprits: [Culprit] = []
 
     /// - Parameters:
@@ -20,7 +21,7 @@ package struct RestoreWait {
     package init(_ engine: EngineClient, stack: String?, timeout: Duration?, neighbours: [String]?, showsMistakes: Bool)
     {
         (self.engine, self.stack, self.timeout, self.neighbours) = (engine, stack, timeout, Set(neighbours ?? []))
-        mistakes = showsMistakes ? MistakeNotices(blamesSettings: false) : nil
+        self.showsMistakes = showsMistakes
     }
 
     /// Looks at the services once.
@@ -40,8 +41,8 @@ package struct RestoreWait {
             let judged = Set(open.facts.tasks.filter(\.isCurrent).map(\.id))
             return Culprit(of: service, tasks: look.tasks(of: service).all, current: judged, since: 0)
         }
-        if watch.verdict == .waiting {
-            await mistakes?.show(watch.open.map(\.facts), tasks: look.tasks, .init(isQuiet: true), engine)
+        if showsMistakes, watch.verdict == .waiting {
+            await mistakes.show(watch.open.map(\.facts), tasks: look.tasks, .init(isQuiet: true), engine)
         }
         return watch
     }
@@ -58,7 +59,7 @@ package struct RestoreWait {
 
     /// Appends the last lines of the services that are not up, and those of their images that differ from the backup's.
     package func explained(_ failure: CommandFailure, images: [String: Docker.Remedy]?) async -> CommandFailure {
-        var failure = await engine.explained(failure, by: culprits, blamesSettings: false)
+        var failure = await mistakes.explained(failure, by: culprits, engine)
         for step in (watch?.open ?? []).compactMap({ images?[$0.name] }) {
             failure.message += "\n\(BackupText.printable(step.Purpose)):\n  \(BackupText.printable(step.Command))"
         }

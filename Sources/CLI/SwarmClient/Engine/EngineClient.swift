@@ -20,8 +20,8 @@ package struct EngineClient: Sendable {
     private let certificates: ClientCertificates?
     /// Retries ``send(_:_:_:_:headers:)`` while the daemon restarts; nil fails at once. Streams are never retried.
     package var restart: DaemonRestart?
-    /// False for Docker's daemon, which then uses its own version: its releases have none in common.
-    package var namesAPIVersion = true
+    /// Docker's daemon uses its own version of the API: its releases have none in common.
+    package var isDocker = false
     private let environment: [String: String]
     /// The name of the context that the address is from.
     package var context: String?
@@ -206,7 +206,7 @@ package struct EngineClient: Sendable {
         let query = query + (node.map { [("node", $0)] } ?? [])
         var base = base
         if case .ssh(let tunnel) = endpoint { base = EngineClient.base(ofSocket: try await tunnel.socket()) }
-        var request = HTTPClientRequest(url: base + EngineClient.target(path, query, namesVersion: namesAPIVersion))
+        var request = HTTPClientRequest(url: base + EngineClient.target(path, query, namesVersion: !isDocker))
         request.method = HTTPMethod(rawValue: method)
         request.headers.add(name: "User-Agent", value: SpecClient.ownAgent)
         // The client derives no Host from a socket's path, and HTTP/1.1 requires one.
@@ -240,17 +240,15 @@ package struct EngineClient: Sendable {
     }
 
     package func unreachable(_ error: any Error) -> CommandFailure {
-        var failure = CommandFailure(
-            "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running (`systemctl status "
-                + "swarmd` shows why not), and are you allowed to use its socket?", status: .unreachable)
-        if case .host = endpoint {
-            failure.message =
-                "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running there, and does "
-                + "the cluster still have your user or certificate?"
-        }
-        if case .ssh(let tunnel) = endpoint {
-            failure.message = "cannot reach the daemon at \(address): \(tunnel.fault ?? EngineClient.reason(error))"
-        }
+        let (name, unit) = isDocker ? ("Docker", "docker") : ("swarmd", "swarmd")
+        let (reason, hint) = (EngineClient.reason(error), "(`systemctl status \(unit)` shows why not)")
+        let text: String =
+            switch endpoint {
+            case .socket: "\(reason). Is \(name) running \(hint), and are you allowed to use its socket?"
+            case .host: "\(reason). Is \(name) running there, and does the cluster still have your user or certificate?"
+            case .ssh(let tunnel): tunnel.fault(advising: "Is \(name) running there \(hint)?") ?? reason
+            }
+        var failure = CommandFailure("cannot reach the daemon at \(address): \(text)", status: .unreachable)
         failure.disconnection = Disconnection(error)
         return failure
     }

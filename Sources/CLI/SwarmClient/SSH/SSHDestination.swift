@@ -108,7 +108,8 @@ package struct SSHDestination: Hashable, Sendable {
                 + "swarm there (`usermod -aG swarm \(user ?? "USER")`). If ssh shares an earlier login, end that: "
                 + "`ssh -O exit`"
         case CommandFailure.Status.unreachable.rawValue:
-            return "swarmd does not answer on \(host) (`systemctl status swarmd` there shows why)"
+            let unit = daemon == nil ? "swarmd" : "docker"
+            return "\(unit) does not answer on \(host) (`systemctl status \(unit)` there shows why)"
         default:
             return "`swarmctl system dial-stdio` on \(host) ended with status \(status) and no answer. Check that the "
                 + "user may run commands after \(login)"

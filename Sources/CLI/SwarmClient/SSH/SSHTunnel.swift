@@ -63,10 +63,10 @@ package final class SSHTunnel: Sendable {
     private static let loss = "the SSH connection was lost"
 
     /// Why a connection has just failed, if the tunnel knows.
-    var fault: String? {
+    func fault(advising advice: String) -> String? {
         guard let link = link.withLock({ $0 }) else { return nil }
         if link.hasEnded { return SSHTunnel.loss }
-        return link.refusal.map { "\($0). Is swarmd running there (`systemctl status swarmd` shows why not)?" }
+        return link.refusal.map { "\($0). \(advice)" }
     }
 
     private func open(_ destination: SSHDestination) throws -> String {

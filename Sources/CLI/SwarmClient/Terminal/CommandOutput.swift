@@ -17,6 +17,13 @@ package struct CommandOutput: Sendable {
     package var isTerminal: Bool { sink == nil && isatty(STDOUT_FILENO) == 1 }
     package var isErrorTerminal: Bool { sink == nil && isatty(STDERR_FILENO) == 1 }
 
+    /// Whether both streams go to one terminal, pipe or file.
+    package var isMerged: Bool {
+        var (first, second) = (stat(), stat())
+        return sink == nil && fstat(STDOUT_FILENO, &first) == 0 && fstat(STDERR_FILENO, &second) == 0
+            && first.st_dev == second.st_dev && first.st_ino == second.st_ino
+    }
+
     /// The terminal's width; nil if standard output is not a terminal.
     package var width: Int? {
         guard isTerminal else { return nil }

@@ -102,7 +102,7 @@ struct ServiceWait {
             case .failed(let reason):
                 printer.end()
                 throw await explained(
-                    CommandFailure("\(name): \(reason)", status: .notReached), by: poll, requested)
+                    CommandFailure("\(name): \(reason)", status: .notReached), by: poll, requested, mistakes)
             case .converged:
                 let first: Duration = since ?? clock.now - start
                 since = first
@@ -130,7 +130,7 @@ struct ServiceWait {
             {
                 printer.end()
                 let failure = CommandFailure(progress.state.overdue(facts, after: limit), status: .timedOut)
-                throw await explained(failure, by: poll, requested)
+                throw await explained(failure, by: poll, requested, mistakes)
             }
             try await Task.sleep(for: CommandLimits.pollInterval(after: clock.now - start))
         }
@@ -141,13 +141,13 @@ struct ServiceWait {
         if options.detach { Console.line(name) } else { try await run(service.ID) }
     }
 
-    private func explained(_ failure: CommandFailure, by poll: Poll, _ requested: RequestedSpec?) async
-        -> CommandFailure
-    {
+    private func explained(
+        _ failure: CommandFailure, by poll: Poll, _ requested: RequestedSpec?, _ mistakes: MistakeNotices
+    ) async -> CommandFailure {
         var failure = failure
         let version = requested?.version ?? poll.service.Version.Index
         if showsLog, let culprit = Culprit(of: poll.service, tasks: poll.tasks, current: poll.current, since: version) {
-            failure = await engine.explained(failure, by: [culprit])
+            failure = await mistakes.explained(failure, by: [culprit], engine)
         }
         // Only commands that replace a version have notes.
         guard notes != nil else { return failure }

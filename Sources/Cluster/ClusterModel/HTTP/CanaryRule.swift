@@ -42,13 +42,11 @@ public struct CanaryRule: Hashable, Sendable {
         }
         for key in Key.allCases {
             guard let text = labels[key.label], let expected = set(key, to: text) else { continue }
-            throw Failure(.invalidArgument, "the label \(key.label): \(text.debugDescription) is not \(expected)")
+            throw Failure(label: key.label, "\(text.debugDescription) is not \(expected)")
         }
         if percent == 0, header == nil {
             throw Failure(
-                .invalidArgument,
-                "the label \(CanaryRule.label): no request would reach the canary: give a share, such as 10%, or a header"
-            )
+                label: CanaryRule.label, "no request would reach the canary: give a share, such as 10%, or a header")
         }
     }
 

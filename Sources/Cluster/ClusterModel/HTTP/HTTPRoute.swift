@@ -148,7 +148,7 @@ extension HTTPRoute {
                 if let text = labels[HTTPRoute.label(key, ofRoute: number)] { try set(key, to: text) }
             }
         } catch {
-            throw Failure(.invalidArgument, "the label \(HTTPRoute.label(current, ofRoute: number)): \(error.message)")
+            throw Failure(label: HTTPRoute.label(current, ofRoute: number), error.message)
         }
     }
 

@@ -10,9 +10,7 @@ public enum Sleep {
     public static func idleTime(in labels: [String: String]) throws(Failure) -> Duration? {
         guard let text = labels[label] else { return nil }
         guard let time = Duration(goNotation: text), ModelLimits.trafficTimes.contains(time) else {
-            throw Failure(
-                .invalidArgument,
-                "the label \(label): \(text.debugDescription) is not a duration from 1s to 720h, such as 15m")
+            throw Failure(label: label, "\(text.debugDescription) is not a duration from 1s to 720h, such as 15m")
         }
         return time
     }

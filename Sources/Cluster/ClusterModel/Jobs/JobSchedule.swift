@@ -48,9 +48,7 @@ public struct JobSchedule: Hashable, Sendable {
                 .invalidArgument,
                 "the label \(unknown) is not one of \(Label.allCases.map(\.rawValue).joined(separator: ", "))")
         }
-        func refuse(_ label: Label, _ text: String) -> Failure {
-            Failure(.invalidArgument, "the label \(label.rawValue): \(text)")
-        }
+        func refuse(_ label: Label, _ text: String) -> Failure { Failure(label: label.rawValue, text) }
         guard let text = own[Label.times.rawValue] else {
             let others = own.keys.sorted().joined(separator: ", ")
             throw Failure(.invalidArgument, "\(others) needs the label \(Label.times.rawValue), as 0 3 * * *")

@@ -80,7 +80,7 @@ extension ServiceSpec {
 }
 
 extension Readiness.Label {
-    fileprivate func refusal(_ text: String) -> Failure { Failure(.invalidArgument, "the label \(rawValue): \(text)") }
+    fileprivate func refusal(_ text: String) -> Failure { Failure(label: rawValue, text) }
 }
 
 extension Readiness.Probe {

@@ -90,9 +90,7 @@ public struct BackupPolicy: Hashable, Sendable {
         freeze = try own[Label.freeze.rawValue].map(Self.freezeLimit) ?? (before.isEmpty ? ModelLimits.freeze : .zero)
     }
 
-    private static func refuse(_ label: Label, _ text: String) -> Failure {
-        Failure(.invalidArgument, "the label \(label.rawValue): \(text)")
-    }
+    private static func refuse(_ label: Label, _ text: String) -> Failure { Failure(label: label.rawValue, text) }
 
     private static func keepRules(_ text: String) throws(Failure) -> [KeepRule] {
         let advice = "write a count with h, d, w, m or y, such as \"7d 4w\", or a count alone for the last backups"
@@ -176,8 +174,8 @@ public enum Standby {
         let interval = text == "1d" ? Duration.seconds(86_400) : Duration(goNotation: text)
         guard let interval, range.contains(interval) else {
             throw Failure(
-                .invalidArgument,
-                "the label \(label): \"\(text)\" is not a duration from \(range.lowerBound.inWords) to "
+                label: label,
+                "\"\(text)\" is not a duration from \(range.lowerBound.inWords) to "
                     + "\(range.upperBound.inWords), such as 30s")
         }
         return interval

@@ -76,11 +76,6 @@ extension DeploymentMachine {
             }
         }
 
-        /// The message of a failure that is rolled back, which ends the pause of its updates.
-        public static func undone(_ message: String) -> String {
-            message.replacing("the update is paused: ", with: "the update failed: ")
-        }
-
         /// Takes the result of ``next``.
         ///
         /// - Parameter obstacle: nil if the step is done.

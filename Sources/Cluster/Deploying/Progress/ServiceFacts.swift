@@ -43,6 +43,8 @@ public struct ServiceFacts: Hashable, Sendable {
     public var exhaustedTasks: [String]?
     /// Whether the service has the spec that is waited for. A rollback that led to it is no failure.
     public var isAsRequested = false
+    /// Whether the deployment that judges it rolls back a failure, which ends the pause of its update.
+    public var rollsBack = false
     /// The download or copy that a task waits for, for messages.
     public var activity: String?
 

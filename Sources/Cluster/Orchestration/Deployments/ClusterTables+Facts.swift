@@ -40,6 +40,7 @@ extension ClusterTables {
             return facts
         }
         var facts = ServiceFacts(id: service.id.description, name: service.spec.name, mode: mode, tasks: own)
+        facts.rollsBack = deployment.rollsBack
         (facts.restart, facts.monitor) = (service.spec.task.restart, service.spec.update.monitor)
         (facts.updatedAt, facts.canary, facts.isAsleep) = (
             service.meta.updatedAt, service.spec.canary, service.isAsleep

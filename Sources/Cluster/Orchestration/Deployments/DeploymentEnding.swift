@@ -170,7 +170,6 @@ struct DeploymentEnding {
         var step = StoredDeployment.Step(.rollback)
         (step.state, step.began) = (.running, now - deployment.meta.createdAt)
         (next.client, next.steps) = (.detached, next.steps + [step])
-        next.message = Ending.undone(next.message)
         next.enter(.rollingBack, now: now)
         return .write([.update(next)])
     }
