@@ -188,8 +188,13 @@ public actor Worker {
         reportDoor()
         reportConditions()
         let isDue = usage.begins(now: Clock.now)
-        // A deployment may be waiting for a task that does not serve.
-        readFindings(of: agent.tasks.filter { $0.phase == .running && (isDue || !$0.status.isServing) }.map(\.task.id))
+        // A deployment may be waiting for a task that does not serve, or watching one whose workers hit their limit.
+        let watched = agent.tasks.filter { record in
+            let limits = record.task.spec.limits
+            let isLimited: Bool = limits.memoryBytes > 0 || limits.pids > 0
+            return record.phase == .running && (isDue || isLimited || !record.status.isServing)
+        }
+        readFindings(of: watched.map(\.task.id))
         guard isDue else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
         // Sample in the background, so that no heartbeat waits for the kernel; a later one reports the result.
