@@ -93,6 +93,8 @@ struct StackWait {
     {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
         var failure = await mistakes.explained(failure, by: culprits, engine)
+        let tasks = progress.open.flatMap(\.facts.tasks).filter(\.isCurrent)
+        failure.isStuck = !tasks.isEmpty && tasks.allSatisfy { $0.state == .pending || $0.state == .rejected }
         if let detachOptions, progress.open.contains(where: \.facts.crashesInFirstVersion) {
             failure.message +=
                 "\nIf it needs a later step, such as creating its schema, use x-pre-deploy or deploy with \(detachOptions)."

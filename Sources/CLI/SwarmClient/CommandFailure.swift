@@ -33,10 +33,10 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     package var isOvertaken = false
     /// Whether a task waits for the user's choice of its data, which the message offers.
     package var awaitsChoice = false
-    /// The last lines of failed tasks that the message lacks, because the command has shown them.
-    package var shownLog: [String] = []
-    /// The message for those who have not seen the command's output.
-    package var wholeMessage: String { ([message] + shownLog).joined(separator: "\n") }
+    /// The last lines and remedies that the message lacks, because the command has shown them.
+    package var shownText = ""
+    /// Whether a timeout has met only tasks that cannot start, so that a longer one would not help.
+    package var isStuck = false
     /// Whether the client has lost touch with a deployment that the leader may still execute.
     package var isLeftToLeader = false
     /// Set if the daemon went away.

@@ -7,11 +7,9 @@ extension StoredFeature {
     /// Why these features cannot be written yet: some nodes could not read them. Nodes that are down count too.
     ///
     /// Check this when proposing, never when applying, which must give the same result on every manager.
-    public static func refusal(of features: [StoredFeature], in tables: ClusterTables, as name: String? = nil)
-        -> Failure?
-    {
+    public static func refusal(of all: [StoredFeature], in tables: ClusterTables, as name: String? = nil) -> Failure? {
         // Once a format is stored, nodes that cannot read it are not admitted.
-        for feature in features where feature.format > tables.format {
+        for feature in all where feature.format > tables.format {
             var older: [Node] = []
             tables.nodes.forEachUnordered { if !feature.isRead(by: $0.description) { older.append($0) } }
             if older.isEmpty { continue }

@@ -72,7 +72,7 @@ class Mistakes(Site):
         path = self.write("worker.yml", {"services": {"worker": worker}})
         deploy = self.command("swarmctl", "stack", "deploy", "--resolve-image=never", "--timeout=20s", "-c", path)
         output = self.spawn([*deploy, self.name], stderr=subprocess.STDOUT, text=True).stdout.read()
-        self.assertEqual(output.count("no queue"), 1, output)
+        self.assertEqual((output.count("no queue"), output.count("Correct the program")), (1, 1), output)
         self.assertIn("no queue", self.swarmctl("stack", "status", self.name, must_succeed=False).output)
 
     def test_crashes_end_a_first_deployment_with_the_edition(self) -> None:

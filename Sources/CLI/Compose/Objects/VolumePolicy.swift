@@ -22,7 +22,7 @@ struct VolumePolicy {
             labels[Standby.label] = try standby.nonEmptyText() == "1d" ? "24h" : standby.nonEmptyText()
             do throws(Failure) {
                 _ = try Standby.interval(in: labels)
-            } catch { throw Self.fault(error, of: Standby.label, at: standby) }
+            } catch { throw ComposeError("\(standby.path): \(error.fault(of: Standby.label))", at: standby.place) }
         }
         if labels.isEmpty { return nil }
     }
@@ -63,7 +63,7 @@ struct VolumePolicy {
         labels[label.rawValue] = text
         do throws(Failure) {
             _ = try BackupPolicy.check(labels)
-        } catch { throw Self.fault(error, of: label.rawValue, at: field) }
+        } catch { throw ComposeError("\(field.path): \(error.fault(of: label.rawValue))", at: field.place) }
         if label == .repository, StorageBackend(location: text) == nil {
             let prefixes = StorageBackend.allCases.dropFirst().map { "\($0.rawValue):" }.joined(separator: " ")
             throw field.error("must be an absolute path, or begin with one of \(prefixes)")
@@ -74,11 +74,6 @@ struct VolumePolicy {
     fileprivate static func fits(_ field: Field, _ key: String) -> Bool {
         guard let text = (key == "x-backup" ? field.written("to") ?? field : field).element.text else { return false }
         return key == "x-backup" ? StorageBackend(location: text) != nil : Duration(goNotation: text) != nil
-    }
-
-    /// Names the file's key instead of the label.
-    private static func fault(_ failure: Failure, of label: String, at field: Field) -> ComposeError {
-        ComposeError("\(field.path): \(failure.fault(of: label))", at: field.place)
     }
 
     /// Checks the keys against the services that mount the volume.

@@ -44,6 +44,7 @@ struct ClientEnding {
     /// Ends a deployment that has failed, and rolls it back if it has asked for that.
     func end(after cause: CommandFailure, _ journal: inout DeploymentJournal) async -> DeploymentOutcome {
         var failure = cause
+        let mayBeSlow = cause.status == .timedOut && !cause.isStuck && policy.onFailure == nil
         // The offered commands need the waiting task, so only a stated `--on-failure` takes it away.
         if cause.awaitsChoice, policy.onFailure == nil { journal.rollsBack = false }
         let verdict = Ending.Verdict.failed(cause.deploymentCause, hasChanges: journal.returnPoint.number != nil)
@@ -56,7 +57,7 @@ struct ClientEnding {
         }
         if let partial {
             failure.message += "\n" + partial + (error.map { "\nThe stack does not work yet: \($0)" } ?? "")
-            if cause.status == .timedOut, policy.onFailure == nil {
+            if mayBeSlow {
                 failure.message += "\nIf it is only slow, deploy again with a longer --timeout."
             }
             failure.disconnection = nil
@@ -93,7 +94,7 @@ struct ClientEnding {
                 journal.requested.isEmpty
                 ? "it did not exist before and was removed." : "it is at revision \(number) again."
             if journal.scope.hasMetOthers { failure.message += " What other commands have changed meanwhile stays." }
-            if policy.onFailure == nil, cause.status == .timedOut {
+            if mayBeSlow {
                 failure.message += "\nIf it is only slow, deploy with a longer --timeout, or with --on-failure keep."
             }
         }

@@ -64,20 +64,16 @@ extension EngineClient {
     func excerpt(of task: Docker.Task) async -> [String] {
         // Node.js, Java and .NET print the error before its stack, so only the top frame of each stack is kept.
         func isFrame(_ line: String) -> Bool { line.first?.isWhitespace == true && line.stripped.hasPrefix("at ") }
-        let all: [String] = await lastLines(of: task)
-        let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
-        let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
-        return log.isEmpty ? [] : ["The last lines of \(task.place):"] + log
-    }
-
-    private func lastLines(of task: Docker.Task) async -> [String] {
         let isRaw = task.Spec.ContainerSpec?.TTY == true
         // The task's node may hang, and that would delay a rollback.
         let lines: [String]? = try? await withTimeout(
             .seconds(CommandLimits.nodeAnswerSeconds),
             { try await lastLines(["tasks", task.ID], CommandLimits.searchedFailureLines, isRaw: isRaw) },
             otherwise: { [] })
-        return lines ?? []
+        guard let all = lines else { return [] }
+        let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
+        let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
+        return log.isEmpty ? [] : ["The last lines of \(task.place):"] + log
     }
 }
 

@@ -11,7 +11,7 @@ package struct MistakeNotices {
     private let start = ContinuousClock.now
     private var namedFindings: Set<String> = []
     private var namedKills: Set<String?> = []
-    /// The ``pattern(of:)`` of each log line that the reader of the command's error has seen.
+    /// The ``pattern(of:)`` of each line of logs and remedies that the reader of the command's error has seen.
     private var shownLines: Set<String> = []
     private let blamesSettings, repeatsLines: Bool
     /// The IDs of the tasks that had not ended when the command began, or at a later look.
@@ -35,9 +35,10 @@ package struct MistakeNotices {
             let log = await engine.excerpt(of: culprit.task)
             let remedies = culprit.task.remedies(
                 blamesSettings: blamesSettings, upgradesDatabase: culprit.upgradesDatabase)
-            if hasShown(log) { failure.shownLog += log }
-            let lines = (hasShown(log) ? [] : log) + remedies.filter { offered.insert($0).inserted }
-            failure.message += lines.map { "\n" + $0 }.joined()
+            for part in [log, remedies.filter { offered.insert($0).inserted }] {
+                let text = part.map { "\n" + $0 }.joined()
+                if hasShown(part) { failure.shownText += text } else { failure.message += text }
+            }
         }
         return failure
     }
@@ -87,6 +88,7 @@ package struct MistakeNotices {
         _ services: [ServiceFacts], tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient
     ) async {
         var text: [String] = []
+        let isSeen = !repeatsLines && (printer.isQuiet || engine.output.isMerged)
         for notice in watch.notices(about: services, at: .now - start, date: LocalTime.now) {
             guard let task = tasks.first(where: { $0.ID == notice.task }) else { continue }
             let serving = notice.isFormerVersionServing ? "The previous version is still serving. " : ""
@@ -94,7 +96,7 @@ package struct MistakeNotices {
             let remedies = task.remedies(blamesSettings: blamesSettings, upgradesDatabase: isUpgrade)
             let log = await engine.excerpt(of: task)
             let lines = (hasShown(log) ? [] : log) + remedies.filter { !namedFindings.contains($0) }
-            if !repeatsLines, printer.isQuiet || engine.output.isMerged { shownLines.formUnion(log.map(Self.pattern)) }
+            if isSeen { shownLines.formUnion(lines.map(Self.pattern)) }
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }

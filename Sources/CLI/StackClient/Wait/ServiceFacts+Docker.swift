@@ -31,7 +31,7 @@ extension ServiceFacts {
         isScheduled = labels.keys.contains(where: JobSchedule.isLabel)
         exposedPorts = ExposedPorts.ports(in: labels[ExposedPorts.label])
         for port in service.claimedPorts where port.protocol == .tcp { exposedPorts.insert(port.targetPort) }
-        activity = service.activities(of: tasks).first?.line
+        activity = service.activities(of: tasks.filter { $0.Status.Err?.isEmpty != false }).first?.line
         if let old = service.PreviousSpec?.TaskTemplate?.ContainerSpec, let new = spec.TaskTemplate?.ContainerSpec {
             let former: [[String]] = [old.Command ?? [], old.Args ?? []]
             newCommand = NewCommand([new.Command ?? [], new.Args ?? []], replacing: former, labels: labels)
