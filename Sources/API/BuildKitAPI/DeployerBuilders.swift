@@ -1,5 +1,6 @@
 import Access
 import ClusterModel
+import Dockerfile
 public import EngineAPI
 import LinuxSystem
 import Primitives

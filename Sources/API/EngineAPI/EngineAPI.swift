@@ -53,7 +53,8 @@ public struct EngineAPI: Sendable {
     let audit: AuditWriter
     /// False for requests that a manager has forwarded, and recorded.
     var recordsCalls = true
-    let nodeEvents: NodeEventLog
+    /// The daemon runs it.
+    public let nodeEvents: NodeEventLog
     let usageFeed: UsageFeed
     /// Logs the failure of a write that must not fail its request.
     let warn: @Sendable (String) -> Void
@@ -72,6 +73,8 @@ public struct EngineAPI: Sendable {
     /// Why this manager does not serve the dashboard with these settings; nil if it does.
     let dashboardFault: @Sendable (ServedDashboard) -> String?
     let users: UserGate
+    /// The daemon runs them.
+    let userListeners: UserListeners?
 
     /// - Parameters:
     ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
@@ -90,7 +93,8 @@ public struct EngineAPI: Sendable {
         doorRival: @escaping @Sendable (UInt16) async -> String? = { _ in nil },
         dashboardFault: @escaping @Sendable (ServedDashboard) -> String? = { _ in nil },
         appliedTables: @escaping @Sendable () -> ClusterTables? = { nil },
-        curves: CurveRecorder? = nil, buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
+        userListeners: UserListeners? = nil, curves: CurveRecorder? = nil,
+        buildKit: (EngineAPI) -> (any BuildKitPort)? = { _ in nil },
         warn: @escaping @Sendable (String) -> Void = { _ in }, endContainers: @escaping MachineEnd,
         check: @escaping ServiceCheck = { _, _ in [] }
     ) {
@@ -120,6 +124,7 @@ public struct EngineAPI: Sendable {
         self.tryDNSProvider = tryDNSProvider
         self.doorRival = doorRival
         self.dashboardFault = dashboardFault
+        self.userListeners = userListeners
         users = UserGate(applied: appliedTables) { cluster.now() }
         self.buildKit = buildKit(self)
     }

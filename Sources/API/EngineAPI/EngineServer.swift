@@ -52,12 +52,7 @@ public struct EngineServer: Sendable {
     /// Serves until the task is cancelled, or a listener fails.
     public func run() async throws {
         guard let secure else { return try await serveSocket() }
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await serveSocket() }
-            group.addTask { try await serve(secure) }
-            try await group.next()
-            group.cancelAll()
-        }
+        try await withWatchdog({ try await serveSocket() }, watchdog: { try await serve(secure) })
     }
 
     private func serveSocket() async throws {

@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import FoundationEssentials
+import LinuxSystem
 import StackClient
 import SwarmClient
 import SwarmCommands
@@ -114,17 +115,9 @@ extension EngineClient {
     func curves(of subject: DashboardSubject, over span: DashboardSpan) async throws -> DashboardCurves {
         let (nodes, selection) = try await sources(of: subject)
         let query = [("span", span.rawValue)] + selection
-        let answers = await withTaskGroup(of: DashboardCurves.Answer.self) { group in
-            var answers: [DashboardCurves.Answer] = []
-            for (index, node) in nodes.enumerated() {
-                if index >= CommandLimits.nodesAtOnce, let answer = await group.next() { answers.append(answer) }
-                group.addTask {
-                    let curves = await curves(from: node, query)
-                    return DashboardCurves.Answer(node: node.Description?.Hostname ?? node.ID, curves: curves)
-                }
-            }
-            for await answer in group { answers.append(answer) }
-            return answers
+        let answers = await nodes.concurrentMap(limit: CommandLimits.nodesAtOnce) { node in
+            let curves = await curves(from: node, query)
+            return DashboardCurves.Answer(node: node.Description?.Hostname ?? node.ID, curves: curves)
         }
         return DashboardCurves(answers, over: span, now: Int64(Date().timeIntervalSince1970))
     }

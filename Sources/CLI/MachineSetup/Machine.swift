@@ -1,6 +1,7 @@
 package import DockerSchema
 import FoundationEssentials
 import Glibc
+import LinuxSystem
 package import SwarmClient
 
 /// A machine on which this command has a shell of root, and the machine's lock.
@@ -173,22 +174,13 @@ extension [Machine] {
     /// Changes the machines in parallel. A failure ends the command only after the other machines' steps.
     package mutating func update(_ step: @escaping @Sendable (inout Machine) async throws -> Void) async throws {
         let before = self
-        var results: [Int: Result<Machine, any Error>] = [:]
-        await withTaskGroup(of: (Int, Result<Machine, any Error>).self) { group in
-            for (index, machine) in before.enumerated() {
-                if index >= MachineLimits.parallelMachines, let ended = await group.next() {
-                    results[ended.0] = ended.1
-                }
-                group.addTask {
-                    var changed = machine
-                    do { try await step(&changed) } catch { return (index, .failure(error)) }
-                    return (index, .success(changed))
-                }
-            }
-            for await ended in group { results[ended.0] = ended.1 }
+        let results: [Result<Machine, any Error>] = await before.concurrentMap(limit: MachineLimits.parallelMachines) {
+            var changed = $0
+            do { try await step(&changed) } catch { return .failure(error) }
+            return .success(changed)
         }
         var failures: [CommandFailure] = []
-        for (index, result) in results.sorted(by: { $0.key < $1.key }) {
+        for (index, result) in results.enumerated() {
             do { self[index] = try result.get() } catch {
                 failures.append(error as? CommandFailure ?? CommandFailure(error, on: before[index].name))
             }

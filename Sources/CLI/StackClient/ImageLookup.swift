@@ -1,6 +1,7 @@
 import ClusterModel
 package import Deploying
 import DockerSchema
+import LinuxSystem
 package import SwarmClient
 
 /// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query
@@ -59,20 +60,10 @@ package struct ImageLookup {
     }
 
     private func ask(_ questions: [Question], isOfCluster: Bool = false) async -> [String: Answer] {
-        await withTaskGroup(of: (String, Answer).self) { group in
-            var answers: [String: Answer] = [:]
-            for (index, question) in questions.enumerated() {
-                if index >= CommandLimits.imagesAtOnce, let (image, answer) = await group.next() {
-                    answers[image] = answer
-                }
-                group.addTask {
-                    let answer = await answer(to: question, isOfCluster: isOfCluster)
-                    return (question.image, answer)
-                }
-            }
-            for await (image, answer) in group { answers[image] = answer }
-            return answers
+        let answers = await questions.concurrentMap(limit: CommandLimits.imagesAtOnce) {
+            await answer(to: $0, isOfCluster: isOfCluster)
         }
+        return Dictionary(zip(questions.map(\.image), answers)) { $1 }
     }
 
     func answer(to question: Question, isOfCluster: Bool = false) async -> Answer {

@@ -126,11 +126,8 @@ extension Daemon {
     /// The address of a manager that still responds.
     static func answering(_ managers: [Node]) async -> String? {
         let addresses = managers.compactMap(\.manager?.address)
-        let answering = await withTaskGroup(of: String?.self) { group in
-            for address in addresses { group.addTask { await HostPort.answers(address) ? address : nil } }
-            return await group.reduce(into: []) { found, address in found += [address].compactMap { $0 } }
-        }
-        return answering.min()
+        let answers = await addresses.concurrentMap { await HostPort.answers($0) }
+        return zip(addresses, answers).filter { $0.1 }.map { $0.0 }.min()
     }
 
     /// Throws if a manager of the backup still responds: its cluster may be healthy, and would keep running alongside

@@ -4,9 +4,9 @@ import EngineAPI
 import ManagerNode
 
 extension Daemon {
-    func userListeners(of api: EngineAPI) -> UserListeners {
+    func userListeners() -> UserListeners {
         UserListeners(
-            api: api, port: settings.usersPort,
+            port: settings.usersPort,
             loginSocket: AccessJSON.LoginRequest.socket(besideRunFolder: settings.run), logger: log,
             place: { [self, settings] in
                 guard let membership = runtime?.membership,

@@ -85,6 +85,7 @@ public actor Daemon {
         let readings = MetricsAdapter(daemon: self, node: machine, state: settings.state)
         let curves = CurveRecorder(containers: machine.allContainers, metrics: readings)
         let dashboard = DashboardKeeper(settings: settings, log: log)
+        let users = userListeners()
         let api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
             containers: machine.allContainers, files: machine.containerFiles, networks: machine.networks,
@@ -95,7 +96,7 @@ public actor Daemon {
             notifications: NotificationSender(), imageChecks: imageChecker,
             tryDNSProvider: { try await $0.tryDNSProvider() },
             doorRival: { [machine] in await machine.doorRival(at: $0) }, dashboardFault: { dashboard.fault(of: $0) },
-            appliedTables: { [self] in runtime?.manager?.tables }, curves: curves,
+            appliedTables: { [self] in runtime?.manager?.tables }, userListeners: users, curves: curves,
             buildKit: { api in
                 BuildKitServer(
                     builds: machine.builds, images: machine.images, networks: machine.networks,
@@ -119,7 +120,6 @@ public actor Daemon {
                     + tables.warningsOfMajority(updating: existing, to: spec)
             })
         let saver = stateSaver
-        let users = userListeners(of: api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewMounts(ofSocket: socket.path)
             ServiceNotice.ready()
@@ -134,12 +134,13 @@ public actor Daemon {
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { [server] in try await server.run() }
-                group.addTask { try await users.run() }
+                group.addTask { try await users.run(serving: api) }
                 group.addTask { [self] in try await dashboard.run { self.runtime } }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await forViewers.run() }
                 if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }
                 group.addTask { [self] in await followAddress() }
+                group.addTask { await api.nodeEvents.run() }
                 group.addTask { try await curves.run() }
                 group.addTask { try await collector.run() }
                 group.addTask { try await saver.run() }

@@ -3,44 +3,6 @@ public import Primitives
 
 /// An image's configuration (OCI image spec, config.md).
 public struct ImageConfig: Hashable, Sendable {
-    /// The image's health check. Omitted durations are nil.
-    public struct Healthcheck: Hashable, Sendable {
-        /// `["CMD", …]`, `["CMD-SHELL", line]`, `["NONE"]` or empty for inherited.
-        public var test: [String]
-        public var interval: Duration?
-        public var timeout: Duration?
-        public var startPeriod: Duration?
-        public var startInterval: Duration?
-        public var retries: Int?
-
-        public init(
-            test: [String], interval: Duration? = nil, timeout: Duration? = nil, startPeriod: Duration? = nil,
-            startInterval: Duration? = nil, retries: Int? = nil
-        ) {
-            self.test = test
-            self.interval = interval
-            self.timeout = timeout
-            self.startPeriod = startPeriod
-            self.startInterval = startInterval
-            self.retries = retries
-        }
-    }
-
-    public struct HistoryEntry: Hashable, Sendable {
-        public var created: Timestamp?
-        public var createdBy: String
-        public var comment: String
-        /// The step changed only the configuration.
-        public var isEmptyLayer: Bool
-
-        public init(created: Timestamp?, createdBy: String, comment: String = "", isEmptyLayer: Bool) {
-            self.created = created
-            self.createdBy = createdBy
-            self.comment = comment
-            self.isEmptyLayer = isEmptyLayer
-        }
-    }
-
     public var platform = ImagePlatform.host
     public var created: Timestamp?
     public var author = ""
@@ -57,14 +19,14 @@ public struct ImageConfig: Hashable, Sendable {
     /// Mount points, sorted.
     public var volumes: [String] = []
     public var labels: [String: String] = [:]
-    public var healthcheck: Healthcheck?
+    public var healthcheck: ImageHealthcheck?
     /// The shell for Dockerfile commands in shell form; empty means `/bin/sh -c`.
     public var shell: [String] = []
     /// The ONBUILD instructions, which run in builds based on this image.
     public var triggers: [String] = []
     /// The layers' digests before compression, lowest first.
     public var diffIDs: [ContentDigest] = []
-    public var history: [HistoryEntry] = []
+    public var history: [ImageStep] = []
 
     public init() {}
 
@@ -193,7 +155,7 @@ extension ImageConfig {
         author = document.author ?? ""
         diffIDs = document.rootfs.diffIDs ?? []
         history = (document.history ?? []).map { entry in
-            HistoryEntry(
+            ImageStep(
                 created: entry.created.flatMap(Timestamp.init(rfc3339:)), createdBy: entry.createdBy ?? "",
                 comment: entry.comment ?? "", isEmptyLayer: entry.emptyLayer ?? false)
         }
@@ -213,7 +175,7 @@ extension ImageConfig {
             func duration(_ nanoseconds: Int64?) -> Duration? {
                 nanoseconds.flatMap { $0 > 0 ? .nanoseconds($0) : nil }
             }
-            return Healthcheck(
+            return ImageHealthcheck(
                 test: check.test ?? [], interval: duration(check.interval), timeout: duration(check.timeout),
                 startPeriod: duration(check.startPeriod), startInterval: duration(check.startInterval),
                 retries: check.retries.flatMap { $0 > 0 ? $0 : nil })

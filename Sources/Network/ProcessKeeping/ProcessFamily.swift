@@ -1,5 +1,6 @@
 import Glibc
 package import LinuxSystem
+import Primitives
 
 /// A keeper, its children, and the members of its process group. Finding them reads all of /proc.
 package struct ProcessFamily {

@@ -8,18 +8,6 @@ public import NIOCore
 public import Primitives
 import Synchronization
 
-/// The metadata of a path in a container.
-public struct FileStatus: Hashable, Sendable {
-    /// The last path component; `.` or `/` for a path that ends in `.` or is the root.
-    public var name: String
-    public var sizeBytes: Int64
-    /// stat(2)'s `st_mode`.
-    public var mode: UInt32
-    public var modified: Timestamp
-    /// The fully resolved target of a symlink; empty for other files.
-    public var linkTarget: String
-}
-
 /// Reads and writes the files of running and stopped containers.
 ///
 /// Blocking disk I/O runs on dedicated threads. Errors are ``Failure``s, with Docker's wording if its clients depend on
@@ -45,7 +33,7 @@ public final class ContainerFiles: Sendable {
 
     // MARK: Reading
 
-    public func status(of path: String, in tree: ContainerTree) async throws -> FileStatus {
+    public func status(of path: String, in tree: ContainerTree) async throws -> ContainerFileStatus {
         let view = try await TreeView.withMounts(tree, for: .reading)
         return try await copying.run { try ContainerFiles.status(of: path, in: view, tree) }
     }
@@ -76,7 +64,7 @@ public final class ContainerFiles: Sendable {
 
     /// Returns the status of the path and an archive of its content.
     public func read(_ path: String, in tree: ContainerTree) async throws -> (
-        status: FileStatus, archive: ArchivePieces
+        status: ContainerFileStatus, archive: ArchivePieces
     ) {
         let view = try await TreeView.withMounts(tree, for: .reading)
         return try await copying.run { [copying] in
@@ -112,12 +100,12 @@ public final class ContainerFiles: Sendable {
 
     private static func status(
         of path: String, in view: TreeView, _ tree: ContainerTree
-    ) throws(Failure) -> FileStatus {
+    ) throws(Failure) -> ContainerFileStatus {
         let path = ContainerPath(path)
         do throws(Errno) {
             let status = try view.find(path).status()
             let isLink = status.st_mode & S_IFMT == S_IFLNK
-            return FileStatus(
+            return ContainerFileStatus(
                 name: path.base, sizeBytes: Int64(status.st_size), mode: status.st_mode,
                 modified: Timestamp(
                     nanoseconds: Int64(status.st_mtim.tv_sec) * 1_000_000_000 + Int64(status.st_mtim.tv_nsec)),
@@ -232,7 +220,7 @@ public final class ContainerFiles: Sendable {
     // MARK: Comparing and counting
 
     /// The differences between the container's files and its image, sorted by path.
-    public func changes(in tree: ContainerTree) async throws -> [FileChange] {
+    public func changes(in tree: ContainerTree) async throws -> [ContainerFileChange] {
         let (image, upper) = try await TreeView.ofLayers(tree)
         return try await copying.run {
             try reporting("compare the files of container \(tree.name) with its image") {

@@ -1,4 +1,5 @@
 public import LinuxSystem
+public import Primitives
 
 /// The location of a container's files: read-only layers, a writable directory, and mounts.
 public struct ContainerTree: Hashable, Sendable {

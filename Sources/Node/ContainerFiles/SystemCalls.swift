@@ -52,24 +52,7 @@ extension OwnedDescriptor {
 
     /// The names in this directory as raw bytes, sorted, without `.` and `..`.
     func names() throws(Errno) -> [[UInt8]] {
-        let copy = try open([CChar(UInt8(ascii: ".")), 0], O_RDONLY | O_DIRECTORY)
-        let copied = copy.release()
-        guard let stream = fdopendir(copied) else {
-            let error = Errno.current
-            Glibc.close(copied)
-            throw error
-        }
-        defer { closedir(stream) }
-        var names: [[UInt8]] = []
-        while true {
-            errno = 0
-            guard let entry = readdir(stream) else {
-                if errno != 0 { throw Errno.current }
-                break
-            }
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in Array(bytes.prefix { $0 != 0 }) }
-            if name != Array(".".utf8) && name != Array("..".utf8) { names.append(name) }
-        }
-        return names.sorted { $0.lexicographicallyPrecedes($1) }
+        try TreeCopy.names(in: number).map { $0.dropLast().map { UInt8(bitPattern: $0) } }
+            .sorted { $0.lexicographicallyPrecedes($1) }
     }
 }

@@ -3,25 +3,10 @@ import Glibc
 import LinuxSystem
 import Primitives
 
-/// A difference between a container's files and its image.
-public struct FileChange: Hashable, Sendable {
-    public enum Kind: Hashable, Sendable {
-        case modified, added, deleted
-    }
-
-    public var kind: Kind
-    public var path: String
-
-    public init(_ kind: Kind, _ path: String) {
-        self.kind = kind
-        self.path = path
-    }
-}
-
 /// Compares a container's upper directory with its image. Only entries in the upper directory can differ, so only those
 /// are visited.
 struct TreeChanges {
-    private(set) var found: [FileChange] = []
+    private(set) var found: [ContainerFileChange] = []
 
     init(upper: TreeView, image: TreeView) throws(FileProblem) {
         do throws(Errno) {
@@ -97,7 +82,7 @@ struct TreeChanges {
         let contents = try compare(folder, before, path, depth: depth + 1)
         let text = String(decoding: path, as: UTF8.self)
         guard let earlier = status.before else {
-            found.insert(FileChange(.added, text), at: place)
+            found.insert(ContainerFileChange(.added, text), at: place)
             parent.hasOtherNames = true
             return
         }
@@ -105,12 +90,12 @@ struct TreeChanges {
         if !wasFolder || contents.hasOtherNames
             || TreeChanges.differ(earlier, status.now, withTime: !contents.hasPlaces)
         {
-            found.insert(FileChange(.modified, text), at: place)
+            found.insert(ContainerFileChange(.modified, text), at: place)
         }
     }
 
-    private mutating func add(_ kind: FileChange.Kind, _ path: [UInt8]) {
-        found.append(FileChange(kind, String(decoding: path, as: UTF8.self)))
+    private mutating func add(_ kind: ContainerFileChange.Kind, _ path: [UInt8]) {
+        found.append(ContainerFileChange(kind, String(decoding: path, as: UTF8.self)))
     }
 
     private static func differ(_ a: stat, _ b: stat, withTime: Bool) -> Bool {

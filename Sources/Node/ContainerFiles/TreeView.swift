@@ -54,39 +54,33 @@ final class TreeView: Sendable {
 
     /// The container's files with its volumes and other mounts, except for kernel file systems.
     static func withMounts(_ tree: ContainerTree, for purpose: Purpose) async throws -> TreeView {
-        try await OwnThread.run("container files") {
-            try attempt(tree) { () throws in
-                if let process = tree.process { return try ofRunning(process, try idRange(of: tree)) }
-                return try ofStopped(tree, purpose, withMounts: true)
-            }
+        try await onOwnThread(tree) {
+            if let process = tree.process { return try ofRunning(process, try idRange(of: tree)) }
+            return try ofStopped(tree, purpose, withMounts: true)
         }
     }
 
     /// The container's files without mounts.
     static func withoutMounts(_ tree: ContainerTree) async throws -> TreeView {
-        try await OwnThread.run("container files") {
-            try attempt(tree) { () throws in
-                if let process = tree.process { return try rootAlone(process, try idRange(of: tree)) }
-                return try ofStopped(tree, .reading, withMounts: false)
-            }
+        try await onOwnThread(tree) {
+            if let process = tree.process { return try rootAlone(process, try idRange(of: tree)) }
+            return try ofStopped(tree, .reading, withMounts: false)
         }
     }
 
     /// Separate views of the image's files and of the container's overlayfs upper directory.
     static func ofLayers(_ tree: ContainerTree) async throws -> (image: TreeView, upper: TreeView) {
-        try await OwnThread.run("container files") {
-            try attempt(tree) { () throws in
-                try Namespaces.mount.unshare()
-                try MountTree.makePrivate()
-                try makeUpper(tree)
-                let written = try File.open(tree.upper, File.pathOnly | O_DIRECTORY)
-                let upper = try copy(of: written)
-                // The overlay needs an empty mount point; the tmpfs hides the upper directory in this namespace only.
-                try DetachedMount(fileSystem: "tmpfs").attach(to: written)
-                try MountTree.mountOverlay(lower: tree.layers, at: tree.upper)
-                let image = try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
-                return (image, upper)
-            }
+        try await onOwnThread(tree) {
+            try Namespaces.mount.unshare()
+            try MountTree.makePrivate()
+            try makeUpper(tree)
+            let written = try File.open(tree.upper, File.pathOnly | O_DIRECTORY)
+            let upper = try copy(of: written)
+            // The overlay needs an empty mount point; the tmpfs hides the upper directory in this namespace only.
+            try DetachedMount(fileSystem: "tmpfs").attach(to: written)
+            try MountTree.mountOverlay(lower: tree.layers, at: tree.upper)
+            let image = try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
+            return (image, upper)
         }
     }
 
@@ -94,24 +88,20 @@ final class TreeView: Sendable {
     ///
     /// - Parameter tree: a tree whose upper directory is empty or missing.
     static func ofImage(_ tree: ContainerTree) async throws -> TreeView {
-        try await OwnThread.run("container files") {
-            try attempt(tree) { () throws in
-                try Namespaces.mount.unshare()
-                try MountTree.makePrivate()
-                try makeUpper(tree)
-                try MountTree.mountOverlay(lower: tree.layers, at: tree.upper)
-                return try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
-            }
+        try await onOwnThread(tree) {
+            try Namespaces.mount.unshare()
+            try MountTree.makePrivate()
+            try makeUpper(tree)
+            try MountTree.mountOverlay(lower: tree.layers, at: tree.upper)
+            return try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
         }
     }
 
     /// The container's overlayfs upper directory only.
     static func ofChanges(_ tree: ContainerTree) async throws -> TreeView {
-        try await OwnThread.run("container files") {
-            try attempt(tree) { () throws in
-                try makeUpper(tree)
-                return try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
-            }
+        try await onOwnThread(tree) {
+            try makeUpper(tree)
+            return try copy(of: File.open(tree.upper, File.pathOnly | O_DIRECTORY))
         }
     }
 
@@ -120,13 +110,14 @@ final class TreeView: Sendable {
         try copy(of: File.open(path, File.pathOnly | O_DIRECTORY))
     }
 
-    private static func attempt<Result>(_ tree: ContainerTree, _ body: () throws -> Result) throws(Failure) -> Result {
-        do {
-            return try body()
-        } catch let failure as Failure {
-            throw failure
-        } catch {
-            throw Failure(.internal, "cannot look into the files of container \(tree.name): \(error)")
+    private static func onOwnThread<Result: Sendable>(
+        _ tree: ContainerTree, _ body: @escaping @Sendable () throws -> Result
+    ) async throws -> Result {
+        try await OwnThread.run("container files") {
+            do { return try body() } catch {
+                throw error as? Failure
+                    ?? Failure(.internal, "cannot look into the files of container \(tree.name): \(error)")
+            }
         }
     }
 

@@ -253,12 +253,9 @@ final class Monitor {
         do throws(LaunchFailure) {
             let path = configuration.stateFolder + "/" + StateRecord.fileName
             let record = try during("write", path) { () throws(Errno) in
-                let own = try ProcessIdentity(ofProcess: CurrentProcess.pid)
-                let container = try ProcessIdentity(ofProcess: process)
                 let record = StateRecord(
-                    id: configuration.id,
-                    supervisor: RecordedProcess(pid: own.pid, startTime: own.startTime),
-                    process: RecordedProcess(pid: container.pid, startTime: container.startTime),
+                    id: configuration.id, supervisor: try ProcessIdentity(ofProcess: CurrentProcess.pid),
+                    process: try ProcessIdentity(ofProcess: process),
                     runFolder: configuration.runFolder, createdAt: Clock.wallTime)
                 // No fsync: containers do not survive a power failure, so their records need not either.
                 try File.replace(path, with: record.versionedBytes, isDurable: false)

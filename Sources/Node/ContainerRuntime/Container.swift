@@ -40,10 +40,10 @@ public final class Container: Sendable {
 
     init(
         _ runtime: ContainerRuntime, _ paths: ContainerPaths, _ connection: SupervisorConnection,
-        process: RecordedProcess, startedAt: Timestamp? = nil
+        process: ProcessIdentity, startedAt: Timestamp? = nil
     ) {
         id = paths.id
-        self.process = ProcessIdentity(pid: process.pid, startTime: process.startTime)
+        self.process = process
         self.runtime = runtime
         self.paths = paths
         self.connection = connection

@@ -73,8 +73,8 @@ extension ContainerPaths {
     func killContainer() {
         if let state = SupervisorRecords.readState(stateFolder) {
             // Errors are ESRCH: the process has already exited.
-            try? ProcessIdentity(state.process).send(Signal.kill)
-            try? ProcessIdentity(state.supervisor).send(Signal.proceed)
+            try? state.process.send(Signal.kill)
+            try? state.supervisor.send(Signal.proceed)
         }
         cgroup.killAll()
     }
@@ -87,12 +87,6 @@ extension ContainerPaths {
 
     func killSupervisor() {
         guard let state = SupervisorRecords.readState(stateFolder) else { return }
-        try? ProcessIdentity(state.supervisor).send(Signal.kill)
-    }
-}
-
-extension ProcessIdentity {
-    init(_ recorded: RecordedProcess) {
-        self.init(pid: recorded.pid, startTime: recorded.startTime)
+        try? state.supervisor.send(Signal.kill)
     }
 }

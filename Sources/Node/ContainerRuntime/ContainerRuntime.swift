@@ -67,7 +67,7 @@ public final class ContainerRuntime: Sendable {
         removed = try ContainerTrash(besides: settings.stateFolder)
     }
 
-    static func attempt<Result: ~Copyable>(
+    package static func attempt<Result: ~Copyable>(
         _ what: String, _ body: () throws(Errno) -> Result
     ) throws(Failure) -> Result {
         do throws(Errno) {
@@ -430,7 +430,7 @@ private func renew(
     var failures: [(id: String, failure: Failure)] = []
     for (id, folder) in containers {
         guard let record = SupervisorRecords.readState(folder)?.process else { continue }
-        let process = ProcessIdentity(pid: record.pid, startTime: record.startTime)
+        let process = record
         guard process.isAlive else { continue }
         do throws(Errno) {
             for former in place.staleMounts(in: try MountInfo.ofProcess("\(process.pid)")) {

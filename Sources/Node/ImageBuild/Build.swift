@@ -1,4 +1,5 @@
 import ContainerFiles
+import ContainerRuntime
 import Dockerfile
 import Glibc
 import ImageStore
@@ -294,7 +295,7 @@ extension Build {
             let source = try await builder.fetch(address, for: request)
             defer { source.workspace.remove() }
             let place = workspace.newPlace()
-            try ImageBuilder.attempt("take the context \(name)") { () throws(Errno) in
+            try ContainerRuntime.attempt("take the context \(name)") { () throws(Errno) in
                 if rename(source.upload, place) == -1 { throw Errno.current }
             }
             progress.end(step, isCached: false)

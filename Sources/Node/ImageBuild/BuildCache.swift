@@ -1,4 +1,5 @@
 import ContainerRuntime
+import Dockerfile
 import ImageStore
 import LinuxSystem
 import Logging
@@ -106,7 +107,7 @@ actor BuildCache {
         saveSoon()
     }
 
-    func entries() async -> [CacheEntry] {
+    func entries() async -> [BuildCacheRecord] {
         let shared = await images.layersOfImages
         let sizes = await images.fileBytes(of: Set(index.layers.map(\.diffID)))
         var counted: Set<ContentDigest> = []
@@ -114,7 +115,7 @@ actor BuildCache {
             var bytes: Int64 = 0
             // Count a layer only once, even if several steps produced it.
             if let layer = record.layer?.diffID, counted.insert(layer).inserted { bytes = sizes[layer] ?? 0 }
-            return CacheEntry(
+            return BuildCacheRecord(
                 id: record.key.hex, kind: .step, text: record.text, sizeBytes: bytes,
                 created: record.created, lastUsed: record.lastUsed, uses: record.uses, isInUse: false,
                 isShared: record.layer.map { shared.contains($0.diffID) } ?? false)

@@ -96,9 +96,9 @@ actor CacheMounts {
 
     // MARK: Disk usage
 
-    func entries() async -> [CacheEntry] {
+    func entries() async -> [BuildCacheRecord] {
         let names = (try? await pool.run { [folder] in try File.names(in: folder) }) ?? []
-        var entries: [CacheEntry] = []
+        var entries: [BuildCacheRecord] = []
         for name in names {
             guard let entry = await entry(name) else { continue }
             entries.append(entry)
@@ -106,7 +106,7 @@ actor CacheMounts {
         return entries
     }
 
-    private func entry(_ name: String) async -> CacheEntry? {
+    private func entry(_ name: String) async -> BuildCacheRecord? {
         let place = "\(folder)/\(name)"
         let about = try? await pool.run {
             var times = (stat(), stat())
@@ -118,7 +118,7 @@ actor CacheMounts {
         }
         guard let about else { return nil }
         let tree = ContainerTree(name: about.text, layers: [], upper: place + "/data", work: place + "/work")
-        return CacheEntry(
+        return BuildCacheRecord(
             id: name, kind: .mount, text: "cache mount \(about.text)",
             sizeBytes: (try? await files.sizes(of: tree).written) ?? 0,
             created: Timestamp(nanoseconds: Int64(about.made) * 1_000_000_000),

@@ -1,6 +1,6 @@
 public import ContainerFiles
 import ContainerRuntime
-import Dockerfile
+public import Dockerfile
 import Glibc
 public import ImageStore
 import LinuxSystem
@@ -25,12 +25,12 @@ public final class ImageBuilder: Sendable {
     public static func open(
         folder: String, images: LocalImages, files: ContainerFiles, log: Logger
     ) async throws -> ImageBuilder {
-        let pool = try attempt("start threads") { () throws(Errno) in
+        let pool = try ContainerRuntime.attempt("start threads") { () throws(Errno) in
             try BlockingPool(threads: ImageBuildLimits.blockingThreads)
         }
         let afterwork = BackgroundWork()
         let places = try await pool.run {
-            try attempt("make \(folder)") { () throws(Errno) in
+            try ContainerRuntime.attempt("make \(folder)") { () throws(Errno) in
                 try File.createFolders(folder + "/mounts", mode: 0o700)
                 return try BuildDirectories(below: folder, afterwork)
             }
@@ -57,16 +57,6 @@ public final class ImageBuilder: Sendable {
     /// Waits for the background work that builds have left.
     public func settle() async { await afterwork.end() }
 
-    static func attempt<Result: ~Copyable>(
-        _ what: String, _ body: () throws(Errno) -> Result
-    ) throws(Failure) -> Result {
-        do throws(Errno) {
-            return try body()
-        } catch {
-            throw Failure(error == .noSpace ? .resourceExhausted : .internal, "cannot \(what): \(error)")
-        }
-    }
-
     /// The target platform of all builds, which is this node's.
     static let platform = BuildPlatform(os: ImagePlatform.host.os, architecture: ImagePlatform.host.architecture)
 
@@ -75,7 +65,7 @@ public final class ImageBuilder: Sendable {
     /// Receives the context as a plain or compressed archive. All files are then owned by root, as in Docker.
     public func receive(_ body: any AsyncSequence<ByteBuffer, any Error> & Sendable) async throws -> BuildSource {
         let source = BuildSource(try await Workspace(in: places))
-        try ImageBuilder.attempt("make \(source.upload)") { () throws(Errno) in
+        try ContainerRuntime.attempt("make \(source.upload)") { () throws(Errno) in
             try File.createFolders(source.upload)
             // Set the mode regardless of the umask, because this directory may become an image's root.
             guard chmod(source.upload, 0o755) == 0 else { throw Errno.current }
@@ -109,12 +99,12 @@ public final class ImageBuilder: Sendable {
     // MARK: Disk usage
 
     /// The cache entries of steps and of cache mounts.
-    public func entries() async -> [CacheEntry] { await cache.entries() + mounts.entries() }
+    public func entries() async -> [BuildCacheRecord] { await cache.entries() + mounts.entries() }
 
     /// Removes the entries that `isWanted` selects, except for cache mounts that a command is using.
     ///
     /// - Returns: the ids of the removed entries, and the bytes freed.
-    public func prune(_ isWanted: @Sendable (CacheEntry) -> Bool) async throws -> (ids: [String], bytes: Int64) {
+    public func prune(_ isWanted: @Sendable (BuildCacheRecord) -> Bool) async throws -> (ids: [String], bytes: Int64) {
         let chosen = await entries().filter { isWanted($0) && !$0.isInUse }
         let steps = chosen.filter { $0.kind == .step }
         var bytes = await cache.remove(steps.compactMap { ContentDigest(hex: $0.id) })

@@ -27,17 +27,9 @@ extension ImageConfig {
                 throw DockerfileError("STOPSIGNAL \(signal) is not a signal, such as SIGTERM or 15", at: place)
             }
             stopSignal = signal
-        case .healthcheck(let check): healthcheck = Healthcheck(check)
+        case .healthcheck(let check): healthcheck = check
         case .onBuild(let text): triggers.append(text)
         case .author(let name): author = name
         }
-    }
-}
-
-extension ImageConfig.Healthcheck {
-    fileprivate init(_ check: HealthcheckInstruction) {
-        self.init(
-            test: check.test, interval: check.interval, timeout: check.timeout, startPeriod: check.startPeriod,
-            startInterval: check.startInterval, retries: check.retries)
     }
 }

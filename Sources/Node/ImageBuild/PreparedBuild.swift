@@ -1,4 +1,5 @@
 import ContainerFiles
+import ContainerRuntime
 public import Dockerfile
 import Glibc
 import ImageStore
@@ -74,7 +75,9 @@ extension ImageBuilder {
             if let name = place.reference { _ = try ImageReference(parsing: name) }
         }
         // Clients do not upload an empty context.
-        try ImageBuilder.attempt("make \(source.upload)") { () throws(Errno) in try File.createFolders(source.upload) }
+        try ContainerRuntime.attempt("make \(source.upload)") { () throws(Errno) in
+            try File.createFolders(source.upload)
+        }
         let context =
             hasNames ? try Workspace.folder(BuildSource.mainName, in: source.upload, creating: true) : source.upload
         let file: ParsedDockerfile

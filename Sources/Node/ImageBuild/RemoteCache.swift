@@ -112,11 +112,7 @@ extension RemoteCache {
     ) async throws -> RemoteCache {
         let cache = RemoteCache()
         if request.options.ignoresCache { return cache }
-        await withTaskGroup(of: Void.self) { group in
-            for place in request.options.cacheSources {
-                group.addTask { await cache.read(place, request, images, progress) }
-            }
-        }
+        _ = await request.options.cacheSources.concurrentMap { await cache.read($0, request, images, progress) }
         try Task.checkCancellation()
         return cache
     }

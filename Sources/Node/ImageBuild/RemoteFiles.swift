@@ -36,7 +36,7 @@ struct RemoteFiles: Sendable {
                 environment["BUILDKIT_CONTEXT_KEEP_GIT_DIR"].map { ["1", "true"].contains($0) } ?? false
             let state = try await checkOut(git, to: place, keepsGitFolder: git.keepsGitFolder ?? keepsGitFolder)
             let folder = try Workspace.folder(git.folder, in: place)
-            try ImageBuilder.attempt("take \(folder)") { () throws(Errno) in
+            try ContainerRuntime.attempt("take \(folder)") { () throws(Errno) in
                 if rename(folder, source.upload) == -1 { throw Errno.current }
             }
             return state.seconds
@@ -115,7 +115,7 @@ struct RemoteFiles: Sendable {
                 "cannot download \(address): it answers \(response.status)"
                     + (advice ? "; give the build a secret HTTP_AUTH_TOKEN_\(host)" : ""))
         }
-        let file = try ImageBuilder.attempt("write \(path)") { () throws(Errno) in
+        let file = try ContainerRuntime.attempt("write \(path)") { () throws(Errno) in
             try File.createFolders(folder)
             return SharedDescriptor(try File.open(path, O_WRONLY | O_CREAT | O_TRUNC, mode: 0o600))
         }
@@ -170,7 +170,7 @@ struct RemoteFiles: Sendable {
                 "\(address.remote): unknown option \(option): there are ref, tag, branch, commit, subdir, submodules, keep-git-dir, "
                     + "mtime=commit and fetch-by-commit")
         }
-        try ImageBuilder.attempt("make \(folder)") { () throws(Errno) in try File.createFolders(folder) }
+        try ContainerRuntime.attempt("make \(folder)") { () throws(Errno) in try File.createFolders(folder) }
         let isWeb = ["http://", "https://"].contains(where: address.remote.hasPrefix)
         let git = GitProgram(
             folder: folder, home: workspace.newPlace(), variable: variable, remote: address.remote,

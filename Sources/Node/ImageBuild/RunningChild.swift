@@ -1,3 +1,4 @@
+import ContainerRuntime
 import Glibc
 import LinuxSystem
 import Primitives
@@ -21,7 +22,7 @@ final class RunningChild: Sendable {
         guard let path = RunningChild.folders.map({ "\($0)/\(name)" }).first(where: File.exists) else {
             throw Failure(.failedPrecondition, "\(name) is not installed on this node")
         }
-        return try ImageBuilder.attempt("run \(path)") { () throws(Errno) in
+        return try ContainerRuntime.attempt("run \(path)") { () throws(Errno) in
             let program = try File.open(path, File.pathOnly)
             let null = try File.open("/dev/null", O_RDWR)
             let output = try File.inMemory(named: "output", [])

@@ -1,4 +1,5 @@
 import ContainerFiles
+import ContainerRuntime
 import Dockerfile
 import ImageStore
 import LaunchProtocol
@@ -466,7 +467,7 @@ extension StageRun {
         switch source {
         case .path: break
         case .text(let name, let content):
-            try ImageBuilder.attempt("write \(name)") { () throws(Errno) in
+            try ContainerRuntime.attempt("write \(name)") { () throws(Errno) in
                 try File.createFolders(place, mode: 0o755)
                 try File.replace(
                     "\(place)/\(UnixPath.name(of: name))", with: Array(content.utf8), mode: 0o644, isDurable: false)

@@ -16,7 +16,7 @@ final class Workspace: Sendable {
         self.places = places
         path = "\(places.builds)/\(String(UInt64.random(in: 0 ... .max), radix: 36))"
         try await OwnThread.run("build") { [path] in
-            try ImageBuilder.attempt("make \(path)") { () throws(Errno) in
+            try ContainerRuntime.attempt("make \(path)") { () throws(Errno) in
                 for name in ["context", "empty", "reading"] { try File.createFolders("\(path)/\(name)", mode: 0o700) }
             }
         }

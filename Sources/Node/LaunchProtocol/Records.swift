@@ -1,24 +1,13 @@
 public import Primitives
 
-/// A pid with its start time, which guards against pid reuse.
-public struct RecordedProcess: Hashable, Sendable, LaunchCodable {
-    public var pid: Int32
-    /// Clock ticks since boot.
-    public var startTime: UInt64
-
-    public init(pid: Int32, startTime: UInt64) {
-        self.pid = pid
-        self.startTime = startTime
-    }
-
+extension ProcessIdentity: LaunchCodable {
     public func write(to writer: inout ByteWriter) {
         writer.write(pid)
         writer.write(startTime)
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        pid = try reader.readInt32()
-        startTime = try reader.readUInt64()
+        self.init(pid: try reader.readInt32(), startTime: try reader.readUInt64())
     }
 }
 
@@ -27,13 +16,13 @@ public struct StateRecord: Hashable, Sendable, LaunchCodable {
     public static let fileName = "state"
 
     public var id: String
-    public var supervisor: RecordedProcess
-    public var process: RecordedProcess
+    public var supervisor: ProcessIdentity
+    public var process: ProcessIdentity
     public var runFolder: String
     public var createdAt: Timestamp
 
     public init(
-        id: String, supervisor: RecordedProcess, process: RecordedProcess, runFolder: String, createdAt: Timestamp
+        id: String, supervisor: ProcessIdentity, process: ProcessIdentity, runFolder: String, createdAt: Timestamp
     ) {
         self.id = id
         self.supervisor = supervisor
@@ -52,8 +41,8 @@ public struct StateRecord: Hashable, Sendable, LaunchCodable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         id = try reader.readText()
-        supervisor = try RecordedProcess(from: &reader)
-        process = try RecordedProcess(from: &reader)
+        supervisor = try ProcessIdentity(from: &reader)
+        process = try ProcessIdentity(from: &reader)
         runFolder = try reader.readText()
         createdAt = Timestamp(nanoseconds: try reader.readInt64())
     }

@@ -1,5 +1,6 @@
 import Glibc
 import LinuxSystem
+import Primitives
 
 /// The ids and ages of this machine's processes. The kernel counts ids up, so they tell when an id was given out.
 struct ProcessOrder {

@@ -1,5 +1,6 @@
 import ClusterModel
 import GRPCCore
+import LinuxSystem
 import Primitives
 import X509
 
@@ -109,20 +110,14 @@ struct Authorization: ServerInterceptor {
     private func whileAdmitted<Value: Sendable>(
         _ member: CallingMember, _ method: String, _ body: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {
-        try await withThrowingTaskGroup(of: Value.self) { group in
-            group.addTask { try await body() }
-            group.addTask {
+        try await withWatchdog(body) {
+            if let lapse = member.lapse(at: clock()) { throw lapse }
+            // The first check waits, so that a node that has just been removed still receives its response.
+            try await checks.run {
+                _ = try admit(member, method: method)
                 if let lapse = member.lapse(at: clock()) { throw lapse }
-                // The first check waits, so that a node that has just been removed still receives its response.
-                try await checks.run {
-                    _ = try admit(member, method: method)
-                    if let lapse = member.lapse(at: clock()) { throw lapse }
-                }
-                throw CancellationError()
             }
-            defer { group.cancelAll() }
-            guard let value = try await group.next() else { throw CancellationError() }
-            return value
+            throw CancellationError()
         }
     }
 }

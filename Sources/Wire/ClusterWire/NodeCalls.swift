@@ -61,7 +61,7 @@ public enum NodeCalls {
     /// From the source of a ``VolumeTransfer`` to its target.
     public static let copyVolumes = NodeCall<CopyMessage, CopyAnswer>("Volumes", "Copy", .bidirectionalStreaming)
     /// The request says whether the volumes are measured, which reads all their directories.
-    public static let surveyVolumes = NodeCall<ValueMessage<Bool>, ListMessage<VolumeUsage>>(
+    public static let surveyVolumes = NodeCall<ValueMessage<Bool>, ListMessage<VolumeReading>>(
         "Volumes", "Survey", .unary)
     public static let surveyPaths = NodeCall<PathInquiry, PathInquiry>("Volumes", "Paths", .unary)
     /// From the node of a ``WriterLease`` to its grantor, which answers with the leases that it has renewed.

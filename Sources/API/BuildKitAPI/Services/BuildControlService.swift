@@ -1,4 +1,5 @@
 import DockerSchema
+import Dockerfile
 import EngineAPI
 import GRPCCore
 import LinuxSystem
@@ -70,7 +71,7 @@ extension BuildKitUsageRecord {
         lastUsed = .init(record.lastUsed)
         uses = Int64(record.uses)
         description_p = record.text
-        kind = record.kind
+        kind = record.kind.rawValue
         isShared = record.isShared
     }
 }

@@ -1,3 +1,4 @@
+import Dockerfile
 import EngineAPI
 import Primitives
 
@@ -25,7 +26,7 @@ struct UsageFilter: Sendable {
             case .id: record.id
             case .parents: nil
             case .description: record.text
-            case .type: record.kind
+            case .type: record.kind.rawValue
             case .inuse: record.isInUse ? "" : nil
             case .mutable: record.isMount ? "" : nil
             case .immutable: record.isMount ? nil : ""

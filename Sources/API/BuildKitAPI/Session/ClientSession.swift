@@ -240,22 +240,19 @@ extension ClientSession: BuildClient {
     private func forward(_ connection: NIOAsyncChannel<ByteBuffer, ByteBuffer>, to id: String) async throws {
         try await connection.executeThenClose { asked, answers in
             let hasAskedAll = Announcement<Void>()
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask { [self] in
-                    try await exchange("moby.sshforward.v1.SSH", "ForwardAgent", ["buildkit.ssh.id": "\(id)"]) {
-                        (writer: RPCWriter<BuildKitPiece>) in
-                        defer { hasAskedAll.announce(()) }
-                        for try await piece in asked {
-                            try await writer.write(.with { $0.data = Data(piece.readableBytesView) })
-                        }
-                    } reading: { (pieces: RPCAsyncSequence<BuildKitPiece, any Error>) in
-                        for try await piece in pieces { try await answers.write(ByteBuffer(bytes: piece.data)) }
+            try await withWatchdog { [self] in
+                try await exchange("moby.sshforward.v1.SSH", "ForwardAgent", ["buildkit.ssh.id": "\(id)"]) {
+                    (writer: RPCWriter<BuildKitPiece>) in
+                    defer { hasAskedAll.announce(()) }
+                    for try await piece in asked {
+                        try await writer.write(.with { $0.data = Data(piece.readableBytesView) })
                     }
+                } reading: { (pieces: RPCAsyncSequence<BuildKitPiece, any Error>) in
+                    for try await piece in pieces { try await answers.write(ByteBuffer(bytes: piece.data)) }
                 }
+            } watchdog: {
                 // End the call once the local side has closed, or the agent would wait for more.
-                group.addTask { try await hasAskedAll.value() }
-                defer { group.cancelAll() }
-                try await group.next()
+                try await hasAskedAll.value()
             }
         }
     }

@@ -20,18 +20,13 @@ extension BuildKitServer {
                 }
             }
         try await channel.executeThenClose { sent, received in
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask {
-                    for try await piece in pieces { try await received.write(ByteBuffer(bytes: piece.data)) }
+            // When either direction ends, close both.
+            try await withWatchdog {
+                for try await piece in pieces { try await received.write(ByteBuffer(bytes: piece.data)) }
+            } watchdog: {
+                for try await piece in sent {
+                    try await writer.write(.with { $0.data = Data(piece.readableBytesView) })
                 }
-                group.addTask {
-                    for try await piece in sent {
-                        try await writer.write(.with { $0.data = Data(piece.readableBytesView) })
-                    }
-                }
-                // When either direction ends, close both.
-                defer { group.cancelAll() }
-                try await group.next()
             }
         }
     }

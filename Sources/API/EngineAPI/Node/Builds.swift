@@ -171,7 +171,7 @@ enum BuildRoute: SubjectRoute {
         let (ids, bytes) = try await builds.pruneCache(
             includesShared: exchange.query.flag("all"), until: until, room: room
         ) { record in
-            filters.allowsID(record.id) && filters.allowsExact("type", record.kind)
+            filters.allowsID(record.id) && filters.allowsExact("type", record.kind.rawValue)
                 && filters.allowsExact("description", record.text)
                 && filters.allowsExact("shared", "\(record.isShared)")
                 && filters.allowsExact("private", "\(!record.isShared)")
@@ -263,7 +263,8 @@ extension Docker.BuildStep {
 extension Docker.BuildCacheRecord {
     init(_ record: BuildCacheRecord) {
         self.init(
-            ID: record.id, kind: record.kind, Description: record.text, InUse: record.isInUse, Shared: record.isShared,
+            ID: record.id, kind: record.kind.rawValue, Description: record.text, InUse: record.isInUse,
+            Shared: record.isShared,
             Size: record.sizeBytes, CreatedAt: record.created.rfc3339, LastUsedAt: record.lastUsed.rfc3339,
             UsageCount: record.uses)
     }

@@ -1,4 +1,5 @@
 import DockerSchema
+import Dockerfile
 import HummingbirdCore
 import LinuxSystem
 import Primitives

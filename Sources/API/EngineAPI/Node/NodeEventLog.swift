@@ -4,7 +4,7 @@ import Primitives
 import Synchronization
 
 /// This node's events. Retains the latest for `docker events --since`, and broadcasts new ones to listeners.
-final class NodeEventLog: Sendable {
+public final class NodeEventLog: Sendable {
     private struct State {
         var past: [NodeEvent] = []
         /// By container: a `die` event that is held back while attached clients read the output, and the events after
@@ -15,17 +15,15 @@ final class NodeEventLog: Sendable {
     }
 
     private let state = Mutex(State())
-    private let source: Mutex<Task<Void, Never>?> = Mutex(nil)
+    private let source: AsyncStream<NodeEvent>
     let clients = AttachedClients()
 
-    init(_ events: AsyncStream<NodeEvent>) {
-        let task = Task { [weak self] in
-            for await event in events { self?.take(event) }
-        }
-        source.withLock { $0 = task }
-    }
+    init(_ events: AsyncStream<NodeEvent>) { source = events }
 
-    deinit { source.withLock { $0?.cancel() } }
+    /// Records the events until the task is cancelled.
+    public func run() async {
+        for await event in source { take(event) }
+    }
 
     /// Publishes the event now, or once the container's attached clients have read its output.
     private func take(_ event: NodeEvent) {

@@ -1,3 +1,5 @@
+public import Dockerfile
+
 /// How much of the build cache a prune keeps.
 public struct BuildCacheRetention: Hashable, Sendable {
     /// Bytes that are always kept.

@@ -132,32 +132,3 @@ public struct BuildCommandFailure: Error, Hashable, Sendable, CustomStringConver
         self.description = description
     }
 }
-
-public struct BuildCacheRecord: Hashable, Sendable {
-    public var id: String
-    /// Docker's record type: `regular` or `exec.cachemount`.
-    public var kind: String
-    public var text: String
-    public var sizeBytes: Int64
-    public var created: Timestamp
-    public var lastUsed: Timestamp
-    public var uses: Int
-    public var isInUse: Bool
-    /// An image uses the same layer.
-    public var isShared: Bool
-
-    public init(
-        id: String, kind: String, text: String, sizeBytes: Int64, created: Timestamp, lastUsed: Timestamp, uses: Int,
-        isInUse: Bool, isShared: Bool
-    ) {
-        self.id = id
-        self.kind = kind
-        self.text = text
-        self.sizeBytes = sizeBytes
-        self.created = created
-        self.lastUsed = lastUsed
-        self.uses = uses
-        self.isInUse = isInUse
-        self.isShared = isShared
-    }
-}

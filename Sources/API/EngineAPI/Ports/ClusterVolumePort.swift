@@ -18,27 +18,6 @@ public protocol ClusterVolumePort: Sendable {
     func namedVolumes() async -> NamedVolumes
 }
 
-/// A node's report of one volume, which the managers do not store.
-public struct VolumeReading: Hashable, Sendable {
-    public var name: String
-    /// nil if it was not measured.
-    public var bytes: UInt64?
-    public var users: [String]
-    /// On the source of a move: the bytes of all its volumes that the present pass has read, and their total.
-    public var copiedBytes: UInt64
-    public var totalBytes: UInt64
-
-    public init(
-        name: String, bytes: UInt64? = nil, users: [String] = [], copiedBytes: UInt64 = 0, totalBytes: UInt64 = 0
-    ) {
-        self.name = name
-        self.bytes = bytes
-        self.users = users
-        self.copiedBytes = copiedBytes
-        self.totalBytes = totalBytes
-    }
-}
-
 /// The volumes of this node that pruning keeps although no container uses them.
 public enum NamedVolumes: Hashable, Sendable {
     /// Empty outside a cluster, and if the managers are too old to tell.

@@ -30,25 +30,6 @@ public protocol ContainerFilePort: Sendable {
     func commit(_ container: String, _ request: CommitRequest) async throws -> String
 }
 
-public struct ContainerFileStatus: Hashable, Sendable {
-    /// The path's last component; `.` or `/` if the path ends that way.
-    public var name: String
-    public var sizeBytes: Int64
-    /// File type and permissions, as in `st_mode` of stat(2).
-    public var mode: UInt32
-    public var modified: Timestamp
-    /// For a symlink: its target, with further symlinks resolved as far as the path exists.
-    public var linkTarget: String
-
-    public init(name: String, sizeBytes: Int64, mode: UInt32, modified: Timestamp, linkTarget: String = "") {
-        self.name = name
-        self.sizeBytes = sizeBytes
-        self.mode = mode
-        self.modified = modified
-        self.linkTarget = linkTarget
-    }
-}
-
 public struct UnpackOptions: Hashable, Sendable {
     /// Do not replace a directory with a non-directory, or the reverse.
     public var keepsFolders: Bool
@@ -58,23 +39,6 @@ public struct UnpackOptions: Hashable, Sendable {
     public init(keepsFolders: Bool = false, usesContainersUser: Bool = false) {
         self.keepsFolders = keepsFolders
         self.usesContainersUser = usesContainersUser
-    }
-}
-
-public struct ContainerFileChange: Hashable, Sendable {
-    /// The raw values are Docker's.
-    public enum Kind: Int, Hashable, Sendable {
-        case modified = 0
-        case added = 1
-        case deleted = 2
-    }
-
-    public var path: String
-    public var kind: Kind
-
-    public init(_ kind: Kind, _ path: String) {
-        self.path = path
-        self.kind = kind
     }
 }
 

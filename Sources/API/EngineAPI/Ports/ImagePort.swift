@@ -194,20 +194,6 @@ public struct ImageRecord: Hashable, Sendable {
 }
 
 /// One entry of an image's build history.
-public struct ImageStep: Hashable, Sendable {
-    public var created: Timestamp?
-    public var createdBy: String
-    public var comment: String
-    /// The step changed only metadata, no files.
-    public var isEmptyLayer: Bool
-
-    public init(created: Timestamp?, createdBy: String, comment: String, isEmptyLayer: Bool) {
-        self.created = created
-        self.createdBy = createdBy
-        self.comment = comment
-        self.isEmptyLayer = isEmptyLayer
-    }
-}
 
 public struct APIImageProgress: Hashable, Sendable {
     /// The layer, or empty for the whole image.

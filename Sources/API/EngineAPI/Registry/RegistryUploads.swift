@@ -36,21 +36,18 @@ actor RegistryUploads {
         guard let receiver = receivers[id] else {
             throw RegistryErrorResponse(.blobUploadUnknown, "upload \(id) is no longer active: push again")
         }
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { [self] in
-                var count: Int64 = 0
-                for try await piece in body {
-                    try await receiver.append(piece)
-                    count += Int64(piece.readableBytes)
-                    await note(id, piece.readableBytes)
-                }
-                // The loop also ends if the connection closes, so check for cancellation.
-                try Task.checkCancellation()
-                try part.check(received: count)
+        try await withWatchdog { [self] in
+            var count: Int64 = 0
+            for try await piece in body {
+                try await receiver.append(piece)
+                count += Int64(piece.readableBytes)
+                await note(id, piece.readableBytes)
             }
-            group.addTask { [self] in try await watch(id) }
-            defer { group.cancelAll() }
-            try await group.next()
+            // The loop also ends if the connection closes, so check for cancellation.
+            try Task.checkCancellation()
+            try part.check(received: count)
+        } watchdog: { [self] in
+            try await watch(id)
         }
         return try table.find(id, in: repository)
     }

@@ -11,8 +11,6 @@ final class UserGate: Sendable {
     private struct State {
         var connections: [Grant: [ObjectIdentifier: any Channel]] = [:]
         var isWatching = false
-        /// Weak, because they hold a copy of the API, which holds this gate.
-        weak var listeners: UserListeners?
     }
 
     let passwords = PasswordChecks()
@@ -24,11 +22,6 @@ final class UserGate: Sendable {
     init(applied: @escaping @Sendable () -> ClusterTables?, now: @escaping @Sendable () -> Timestamp) {
         self.applied = applied
         self.now = now
-    }
-
-    var listeners: UserListeners? {
-        get { state.withLock { $0.listeners } }
-        set { state.withLock { $0.listeners = newValue } }
     }
 
     private func holds(_ grant: Grant) -> Bool { (try? grant.check(applied()?.users[grant.user], at: now())) != nil }

@@ -35,10 +35,11 @@ public actor UserListeners {
     /// Why a listener that users need is not open.
     private(set) var problem: String?
 
-    private let api: EngineAPI
     nonisolated let place: @Sendable () -> Place?
     private let logger: Logger
-    private let logins: LoginSocket
+    private let loginSocket: String
+    /// What ``run(serving:)`` serves; nil before that.
+    private var served: (api: EngineAPI, logins: LoginSocket)?
     private nonisolated let context = Mutex<NIOSSLContext?>(nil)
     private var certified: Certified?
     private var tls: (host: String, task: Task<Void, any Error>)?
@@ -48,20 +49,17 @@ public actor UserListeners {
     private var hasEnded = false
 
     /// - Parameter port: for TLS; nil turns it off.
-    public init(
-        api: EngineAPI, port: UInt16?, loginSocket: String, logger: Logger, place: @escaping @Sendable () -> Place?
-    ) {
-        self.api = api
+    public init(port: UInt16?, loginSocket: String, logger: Logger, place: @escaping @Sendable () -> Place?) {
         self.port = port
         self.place = place
         self.logger = logger
-        logins = LoginSocket(api: api, path: loginSocket, logger: logger)
-        api.users.listeners = self
+        self.loginSocket = loginSocket
     }
 
     /// Runs until the task is cancelled.
-    public func run() async throws {
-        let confirming = Task { [api] in
+    public func run(serving api: EngineAPI) async throws {
+        served = (api, LoginSocket(api: api, path: loginSocket, logger: logger))
+        let confirming = Task {
             while true {
                 try await PollTimer.wait(UserLimits.confirmationInterval)
                 await api.users.confirm { _ = try await api.cluster.tables() }
@@ -85,12 +83,13 @@ public actor UserListeners {
     }
 
     private func adjust() async {
-        let (hasUsers, authority) = needs()
+        guard let (api, logins) = served else { return }
+        let (hasUsers, authority) = needs(of: api)
         var problems: [String] = []
-        do { try await adjustLogins(isNeeded: hasUsers) } catch {
+        do { try await adjust(logins, isNeeded: hasUsers) } catch {
             problems.append("users cannot log in by SSH or at the dashboard of this manager: \(error)")
         }
-        do { try await adjustTLS(authority) } catch {
+        do { try await adjustTLS(authority, api) } catch {
             let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
             problems.append(
                 "this manager cannot listen for users at port \(port ?? 0): \(reason). Free the port, or choose another "
@@ -102,7 +101,7 @@ public actor UserListeners {
     }
 
     /// - Returns: the authority only if a user needs TLS.
-    private func needs() -> (hasUsers: Bool, authority: UserAuthority?) {
+    private func needs(of api: EngineAPI) -> (hasUsers: Bool, authority: UserAuthority?) {
         guard !hasEnded, let tables = api.users.applied(), tables.users.count > 0 else { return (false, nil) }
         var usesTLS = false
         let now = api.cluster.now()
@@ -110,7 +109,7 @@ public actor UserListeners {
         return (true, usesTLS ? tables.cluster?.userAuthority : nil)
     }
 
-    private func adjustLogins(isNeeded: Bool) async throws {
+    private func adjust(_ logins: LoginSocket, isNeeded: Bool) async throws {
         if isNeeded, local == nil {
             let listener = try await logins.listen()
             local = Task { try await listener.run() }
@@ -121,7 +120,7 @@ public actor UserListeners {
         }
     }
 
-    private func adjustTLS(_ authority: UserAuthority?) async throws {
+    private func adjustTLS(_ authority: UserAuthority?, _ api: EngineAPI) async throws {
         let place = authority == nil ? nil : place()
         if let open = tls, open.host != place?.listenHost {
             // A request that is under way may wait for this pass, so this pass does not wait for the connections.
@@ -142,7 +141,7 @@ public actor UserListeners {
         let connections = TLSConnections {
             guard let context = self.context.withLock({ $0 }) else { throw ChannelError.inappropriateOperationForState }
             return context
-        } identify: { [api, logger] certificate, origin in
+        } identify: { [logger] certificate, origin in
             await api.client(with: certificate, from: origin, logger)
         }
         let listener = try await connections.listen(host: place.listenHost, port: Int(port))
@@ -152,8 +151,6 @@ public actor UserListeners {
 }
 
 extension EngineAPI {
-    var userListeners: UserListeners? { users.listeners }
-
     /// A copy for a user's connections, which end with the grant.
     func acting(under grant: Grant, from origin: String) -> EngineAPI {
         var copy = acting(as: grant.caller(from: origin))

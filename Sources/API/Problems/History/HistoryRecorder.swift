@@ -85,19 +85,14 @@ package final class HistoryRecorder: Sendable {
         // A transaction may change an entry only once.
         if changes.isEmpty { changes = retries.map { .update(.history($0), bySpec: false) } }
         if changes.isEmpty { return }
-        let complete = await withTaskGroup(of: Change.self, returning: [Change].self) { [changes] group in
-            for change in changes {
-                group.addTask { [self] in
-                    switch change {
-                    case .create(.history(let entry)): return .create(.history(await withLog(entry)))
-                    case .update(.history(let entry), _):
-                        let read = await withLog(entry)
-                        return .update(.history(read), bySpec: false)
-                    default: return change
-                    }
-                }
+        let complete = await changes.concurrentMap { [self] change -> Change in
+            switch change {
+            case .create(.history(let entry)): return .create(.history(await withLog(entry)))
+            case .update(.history(let entry), _):
+                let read = await withLog(entry)
+                return .update(.history(read), bySpec: false)
+            default: return change
             }
-            return await group.reduce(into: []) { $0.append($1) }
         }
         if isLeader() { _ = try await cluster.propose(Transaction(complete, time: now)) }
     }

@@ -114,22 +114,29 @@ extension NetlinkRequest {
         return payload
     }
 
+    private static func createLink(_ link: NetlinkBytes, kind: String, data: (inout NetlinkBytes) -> Void)
+        -> NetlinkRequest
+    {
+        var payload = link
+        payload.attribute(LinkAttribute.information) { information in
+            information.attribute(LinkAttribute.kind, kind)
+            information.attribute(LinkAttribute.data) { data(&$0) }
+        }
+        return NetlinkRequest(
+            type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
+    }
+
     /// A bridge without spanning tree and multicast snooping; not yet up.
     public static func createBridge(name: String, mac: MACAddress, mtu: UInt32) -> NetlinkRequest {
         var payload = linkHeader()
         payload.attribute(LinkAttribute.name, name)
         payload.attribute(LinkAttribute.mtu, mtu)
         payload.attribute(LinkAttribute.address, mac.bytes)
-        payload.attribute(LinkAttribute.information) { information in
-            information.attribute(LinkAttribute.kind, "bridge")
-            information.attribute(LinkAttribute.data) { data in
-                data.attribute(LinkAttribute.bridgeForwardDelay, UInt32(0))
-                data.attribute(LinkAttribute.bridgeSpanningTree, UInt32(0))
-                data.attribute(LinkAttribute.bridgeMulticastSnooping, UInt8(0))
-            }
+        return createLink(payload, kind: "bridge") { data in
+            data.attribute(LinkAttribute.bridgeForwardDelay, UInt32(0))
+            data.attribute(LinkAttribute.bridgeSpanningTree, UInt32(0))
+            data.attribute(LinkAttribute.bridgeMulticastSnooping, UInt8(0))
         }
-        return NetlinkRequest(
-            type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
     /// Both ends of a veth pair, the peer in its namespace; not yet up.
@@ -138,22 +145,17 @@ extension NetlinkRequest {
         payload.attribute(LinkAttribute.name, name)
         payload.attribute(LinkAttribute.mtu, mtu)
         if let mac { payload.attribute(LinkAttribute.address, mac.bytes) }
-        payload.attribute(LinkAttribute.information) { information in
-            information.attribute(LinkAttribute.kind, "veth")
-            information.attribute(LinkAttribute.data) { data in
-                data.attribute(LinkAttribute.vethPeer) { other in
-                    other.append(linkHeader())
-                    other.attribute(LinkAttribute.name, peer.name)
-                    other.attribute(LinkAttribute.mtu, peer.mtu)
-                    if let mac = peer.mac { other.attribute(LinkAttribute.address, mac.bytes) }
-                    if let namespace = peer.namespace {
-                        other.attribute(LinkAttribute.namespace, UInt32(bitPattern: namespace))
-                    }
+        return createLink(payload, kind: "veth") { data in
+            data.attribute(LinkAttribute.vethPeer) { other in
+                other.append(linkHeader())
+                other.attribute(LinkAttribute.name, peer.name)
+                other.attribute(LinkAttribute.mtu, peer.mtu)
+                if let mac = peer.mac { other.attribute(LinkAttribute.address, mac.bytes) }
+                if let namespace = peer.namespace {
+                    other.attribute(LinkAttribute.namespace, UInt32(bitPattern: namespace))
                 }
             }
         }
-        return NetlinkRequest(
-            type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
     /// Creates a macvlan interface on a parent's LAN, in another network namespace; not yet up. Macvlans of one parent
@@ -168,14 +170,9 @@ extension NetlinkRequest {
         payload.attribute(LinkAttribute.link, UInt32(bitPattern: parent))
         payload.attribute(LinkAttribute.address, mac.bytes)
         payload.attribute(LinkAttribute.namespace, UInt32(bitPattern: namespace))
-        payload.attribute(LinkAttribute.information) { information in
-            information.attribute(LinkAttribute.kind, "macvlan")
-            information.attribute(LinkAttribute.data) { data in
-                data.attribute(LinkAttribute.macvlanMode, bridge)
-            }
+        return createLink(payload, kind: "macvlan") { data in
+            data.attribute(LinkAttribute.macvlanMode, bridge)
         }
-        return NetlinkRequest(
-            type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
     /// Creates an 802.1Q VLAN interface on a parent; not yet up.
@@ -183,14 +180,9 @@ extension NetlinkRequest {
         var payload = linkHeader()
         payload.attribute(LinkAttribute.name, name)
         payload.attribute(LinkAttribute.link, UInt32(bitPattern: parent))
-        payload.attribute(LinkAttribute.information) { information in
-            information.attribute(LinkAttribute.kind, "vlan")
-            information.attribute(LinkAttribute.data) { data in
-                data.attribute(LinkAttribute.vlanID, withUnsafeBytes(of: id) { Array($0) })
-            }
+        return createLink(payload, kind: "vlan") { data in
+            data.attribute(LinkAttribute.vlanID, withUnsafeBytes(of: id) { Array($0) })
         }
-        return NetlinkRequest(
-            type: Kind.newLink, flags: Flags.acknowledge | Flags.create | Flags.exclusive, payload: payload)
     }
 
     /// Changes the given properties of a link. `master` 0 removes it from its bridge.

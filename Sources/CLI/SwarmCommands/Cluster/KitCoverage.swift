@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 package import DockerSchema
+import LinuxSystem
 import Primitives
 import StackClient
 package import SwarmClient
@@ -106,12 +107,8 @@ package enum KitCoverage {
     }
 
     static func backUp(_ items: [Docker.Coverage.Item], _ engine: EngineClient) async throws {
-        let faults = await withTaskGroup(of: [String].self) { group in
-            for (node, own) in Dictionary(grouping: items, by: { $0.NodeID ?? "" }) {
-                group.addTask { await backUp(own, on: node, engine) }
-            }
-            return await group.reduce([], +)
-        }
+        let byNode = Dictionary(grouping: items, by: { $0.NodeID ?? "" })
+        let faults = await byNode.concurrentMap { await backUp($0.value, on: $0.key, engine) }.joined()
         try await KitCommand.saveState(engine)
         guard faults.isEmpty else { throw CommandFailure(faults.sorted().joined(separator: "\n")) }
     }

@@ -122,15 +122,7 @@ extension EngineClient {
     /// Returns the reports of all nodes, sorted by name. Slow nodes time out.
     func networkReports() async throws -> [NetworkReport] {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
-        let reports = await withTaskGroup(of: NetworkReport.self) { group in
-            var reports: [NetworkReport] = []
-            for (index, node) in nodes.enumerated() {
-                if index >= CommandLimits.nodesAtOnce, let report = await group.next() { reports.append(report) }
-                group.addTask { await networkReport(of: node) }
-            }
-            for await report in group { reports.append(report) }
-            return reports
-        }
+        let reports = await nodes.concurrentMap(limit: CommandLimits.nodesAtOnce) { await networkReport(of: $0) }
         return reports.sorted { $0.hostname.precedesNaturally($1.hostname) }
     }
 

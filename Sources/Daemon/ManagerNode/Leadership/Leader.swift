@@ -156,19 +156,11 @@ actor Leader {
     }
 
     private func propose(_ transactions: [Transaction]) async -> [any Error] {
-        await withTaskGroup(of: (any Error)?.self) { group in
-            for transaction in transactions {
-                group.addTask { [propose] in
-                    do {
-                        try await propose(transaction)
-                        return nil
-                    } catch { return error }
-                }
-            }
-            var refusals: [any Error] = []
-            for await refusal in group { if let refusal { refusals.append(refusal) } }
-            return refusals
+        let refusals = await transactions.concurrentMap { [propose] transaction -> (any Error)? in
+            do { try await propose(transaction) } catch { return error }
+            return nil
         }
+        return refusals.compactMap { $0 }
     }
 
     // MARK: Sessions

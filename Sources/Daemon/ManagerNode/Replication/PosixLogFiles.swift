@@ -62,22 +62,7 @@ public struct PosixLogFiles: SharedLogFiles {
     public func path(of name: String) -> String { "\(folder)/\(name)" }
 
     public func list() throws(Failure) -> [String] {
-        guard let stream = opendir(folder) else { throw problem("list", folder) }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while true {
-            errno = 0
-            guard let entry = readdir(stream) else {
-                // Mistaking an error for the end of the directory would hide segments.
-                if errno != 0 { throw problem("list", folder) }
-                break
-            }
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != "." && name != ".." { names.append(name) }
-        }
-        return names
+        do throws(Errno) { return try File.names(in: folder) } catch { throw problem("list", folder, error.rawValue) }
     }
 
     public func read(_ name: String) throws(Failure) -> [UInt8] {

@@ -59,12 +59,7 @@ private final class AgentSession: Sendable {
 
     /// Sends and receives until either direction ends.
     func run() async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await self.tell() }
-            group.addTask { try await self.hear() }
-            try await group.next()
-            group.cancelAll()
-        }
+        try await withWatchdog({ try await self.tell() }, watchdog: { try await self.hear() })
     }
 
     private func tell() async throws {

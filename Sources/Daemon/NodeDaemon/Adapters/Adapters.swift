@@ -239,9 +239,7 @@ extension ImageRecord {
         layerSizes = image.layerSizes
         isUnpushed = image.isUnpushed
         author = config.author
-        history = config.history.map {
-            ImageStep(created: $0.created, createdBy: $0.createdBy, comment: $0.comment, isEmptyLayer: $0.isEmptyLayer)
-        }
+        history = config.history
     }
 }
 

@@ -10,11 +10,7 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
     let daemon: Daemon
 
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
-        try await ask(NodeCalls.surveyVolumes, ValueMessage(measures), of: node, timeout: timeout).elements.map {
-            VolumeReading(
-                name: $0.name, bytes: $0.bytes, users: $0.users, copiedBytes: $0.copiedBytes,
-                totalBytes: $0.totalBytes)
-        }
+        try await ask(NodeCalls.surveyVolumes, ValueMessage(measures), of: node, timeout: timeout).elements
     }
 
     func states(of paths: [String], on node: Node, timeout: Duration) async throws -> [PathState] {

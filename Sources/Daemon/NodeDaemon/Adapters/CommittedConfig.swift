@@ -30,7 +30,7 @@ extension ImageConfig {
             func duration(_ nanoseconds: Int64?) -> Duration? {
                 nanoseconds.flatMap { $0 > 0 ? .nanoseconds($0) : nil }
             }
-            return Healthcheck(
+            return ImageHealthcheck(
                 test: check.Test ?? [], interval: duration(check.Interval), timeout: duration(check.Timeout),
                 startPeriod: duration(check.StartPeriod), startInterval: duration(check.StartInterval),
                 retries: check.Retries.flatMap { $0 > 0 ? $0 : nil })

@@ -21,7 +21,7 @@ struct ContainerFileAdapter: ContainerFilePort {
 
     func status(of path: String, in container: String) async throws -> ContainerFileStatus {
         try await withTree(of: try await containers.container(container), container) { tree in
-            ContainerFileStatus(try await files.status(of: path, in: tree))
+            try await files.status(of: path, in: tree)
         }
     }
 
@@ -31,7 +31,7 @@ struct ContainerFileAdapter: ContainerFilePort {
         // The archive holds on to the mounts, so it can be read after `withTree` returns.
         let (status, archive) = try await withTree(of: details, container) { try await files.read(path, in: $0) }
         await publish("archive-path", details)
-        return (ContainerFileStatus(status), archive)
+        return (status, archive)
     }
 
     func write(_ archive: UploadBody, to path: String, in container: String, _ options: UnpackOptions) async throws {
@@ -64,13 +64,7 @@ struct ContainerFileAdapter: ContainerFilePort {
     }
 
     func changes(in container: String) async throws -> [ContainerFileChange] {
-        try await files.changes(in: try await tree(of: container)).map { change in
-            switch change.kind {
-            case .modified: ContainerFileChange(.modified, change.path)
-            case .added: ContainerFileChange(.added, change.path)
-            case .deleted: ContainerFileChange(.deleted, change.path)
-            }
-        }
+        try await files.changes(in: try await tree(of: container))
     }
 
     func changedBinds(of container: String) async throws -> [Docker.ChangedBind] {
@@ -228,13 +222,5 @@ private final class ContainerPause: Sendable {
         } catch let failure as Failure where [.conflict, .notFound].contains(failure.code) {
             // The container was stopped or unpaused in the meantime.
         }
-    }
-}
-
-extension ContainerFileStatus {
-    fileprivate init(_ status: FileStatus) {
-        self.init(
-            name: status.name, sizeBytes: status.sizeBytes, mode: status.mode, modified: status.modified,
-            linkTarget: status.linkTarget)
     }
 }

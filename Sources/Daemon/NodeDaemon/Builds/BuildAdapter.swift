@@ -140,13 +140,13 @@ final class BuildAdapter: BuildPort {
     // MARK: The cache
 
     func cacheRecords() async throws -> [BuildCacheRecord] {
-        try await builder().entries().map { BuildCacheRecord($0) }
+        try await builder().entries()
     }
 
     func pruneCache(
         _ isWanted: @escaping @Sendable (BuildCacheRecord) -> Bool
     ) async throws -> (ids: [String], bytes: Int64) {
-        try await builder().prune { isWanted(BuildCacheRecord($0)) }
+        try await builder().prune(isWanted)
     }
 
     /// The cache's layers and the containers share one directory.
@@ -155,15 +155,6 @@ final class BuildAdapter: BuildPort {
         do throws(Errno) {
             return Int64(clamping: try DiskRoom(at: folder).freeBytes)
         } catch { throw Failure(.internal, "cannot read the free space of \(folder): \(error)") }
-    }
-}
-
-extension BuildCacheRecord {
-    fileprivate init(_ entry: CacheEntry) {
-        self.init(
-            id: entry.id, kind: entry.kind.rawValue, text: entry.text, sizeBytes: entry.sizeBytes,
-            created: entry.created, lastUsed: entry.lastUsed, uses: entry.uses, isInUse: entry.isInUse,
-            isShared: entry.isShared)
     }
 }
 

@@ -60,7 +60,7 @@ extension Docker.ContainerCreate {
         if config.Entrypoint?.list == [""] { config.Entrypoint = nil }
     }
 
-    private mutating func completeHealthcheck(with image: ImageConfig.Healthcheck) {
+    private mutating func completeHealthcheck(with image: ImageHealthcheck) {
         var check = config.Healthcheck ?? Docker.HealthConfig()
         func value(_ own: Int64?, _ other: Duration?) -> Int64? {
             own.flatMap { $0 == 0 ? nil : $0 } ?? other?.wholeNanoseconds

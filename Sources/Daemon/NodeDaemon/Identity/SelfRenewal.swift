@@ -79,14 +79,8 @@ struct LogMark {
     }
 
     private func isEmpty(_ path: String) -> Bool {
-        guard let stream = opendir(path) else { return errno == ENOENT }
-        defer { closedir(stream) }
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) {
-                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if ![".", "..", LogReserve.name].contains(name), !name.hasSuffix(".tmp") { return false }
-        }
-        return true
+        do throws(Errno) {
+            return try File.names(in: path).allSatisfy { $0 == LogReserve.name || $0.hasSuffix(".tmp") }
+        } catch { return error == .noSuchFile }
     }
 }

@@ -1,6 +1,7 @@
 import AgentCore
 import ClusterModel
 import ContainerFiles
+import Dockerfile
 import EngineAPI
 import ImageStore
 import LinuxSystem

@@ -54,24 +54,20 @@ struct KitBinds: Sendable {
     }
 
     private func surveys(_ tables: ClusterTables, measuresFiles: Bool) async -> ([BindSurvey], faults: [String]) {
-        await withTaskGroup(of: Result<BindSurvey, Failure>.self) { group in
-            for node in tables.nodes.sorted where node.status.state == .ready {
-                group.addTask {
-                    do { return .success(try await survey(node, tables, measuresFiles: measuresFiles)) } catch {
-                        return .failure(
-                            Failure(.unavailable, "node \(node.hostname) has not listed its binds: \(error)"))
-                    }
-                }
+        let ready = tables.nodes.sorted.filter { $0.status.state == .ready }
+        let results = await ready.concurrentMap { node -> Result<BindSurvey, Failure> in
+            do { return .success(try await survey(node, tables, measuresFiles: measuresFiles)) } catch {
+                return .failure(Failure(.unavailable, "node \(node.hostname) has not listed its binds: \(error)"))
             }
-            var (surveys, faults) = ([BindSurvey](), [String]())
-            for await result in group {
-                switch result {
-                case .success(let survey): surveys.append(survey)
-                case .failure(let failure): faults.append(failure.message)
-                }
-            }
-            return (surveys, faults.sorted())
         }
+        var (surveys, faults) = ([BindSurvey](), [String]())
+        for result in results {
+            switch result {
+            case .success(let survey): surveys.append(survey)
+            case .failure(let failure): faults.append(failure.message)
+            }
+        }
+        return (surveys, faults.sorted())
     }
 
     private func survey(_ node: Node, _ tables: ClusterTables, measuresFiles: Bool) async throws -> BindSurvey {

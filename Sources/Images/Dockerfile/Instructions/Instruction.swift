@@ -1,3 +1,5 @@
+public import Primitives
+
 /// A parsed instruction, before variable expansion.
 public struct Instruction: Hashable, Sendable {
     public enum Action: Hashable, Sendable {
@@ -15,7 +17,7 @@ public struct Instruction: Hashable, Sendable {
         case user(Word)
         case workingDirectory(Word)
         case stopSignal(Word)
-        case healthcheck(HealthcheckInstruction)
+        case healthcheck(ImageHealthcheck)
         /// The text of the trigger instruction, which runs in builds based on this image.
         case onBuild(String)
         case maintainer(String)
@@ -92,12 +94,3 @@ public struct CopyInstruction: Hashable, Sendable {
 }
 
 /// A HEALTHCHECK instruction. A nil field falls back to the base image, then to the engine's default.
-public struct HealthcheckInstruction: Hashable, Sendable {
-    /// `["CMD", …]`, `["CMD-SHELL", line]` or `["NONE"]`.
-    public var test: [String]
-    public var interval: Duration?
-    public var timeout: Duration?
-    public var startPeriod: Duration?
-    public var startInterval: Duration?
-    public var retries: Int?
-}

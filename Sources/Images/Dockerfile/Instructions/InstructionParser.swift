@@ -318,7 +318,7 @@ extension InstructionParser {
 
     // MARK: HEALTHCHECK, ONBUILD
 
-    private func healthcheck() throws(DockerfileError) -> HealthcheckInstruction {
+    private func healthcheck() throws(DockerfileError) -> ImageHealthcheck {
         try checkOptions(["interval", "timeout", "start-period", "start-interval", "retries"])
         let keyword = rest.prefix { !$0.isBlank }
         let command = rest[keyword.endIndex...].trimmed
@@ -326,12 +326,12 @@ extension InstructionParser {
         case "NONE":
             // Docker accepts options here, and ignores them.
             guard command.isEmpty else { throw error("HEALTHCHECK NONE takes no arguments") }
-            return HealthcheckInstruction(test: ["NONE"])
+            return ImageHealthcheck(test: ["NONE"])
         case "CMD":
             guard !command.isEmpty else { throw error("missing command after HEALTHCHECK CMD") }
             let words = try texts(in: command)
             guard words?.isEmpty != true else { throw error("missing command after HEALTHCHECK CMD") }
-            var check = HealthcheckInstruction(test: words.map { ["CMD"] + $0 } ?? ["CMD-SHELL", String(command)])
+            var check = ImageHealthcheck(test: words.map { ["CMD"] + $0 } ?? ["CMD-SHELL", String(command)])
             check.interval = try duration("interval")
             check.timeout = try duration("timeout")
             check.startPeriod = try duration("start-period")

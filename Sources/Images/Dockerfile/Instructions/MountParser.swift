@@ -136,16 +136,3 @@ struct MountParser {
             target: target.isEmpty ? "/run/buildkit/ssh_agent.\(agents)" : target)
     }
 }
-
-extension Int64 {
-    /// Parses a Docker size, whose units are powers of 1024 in any spelling: `50M`, `1.5gb`, `64MiB`, `4096`.
-    public init?(dockerSize text: String) {
-        let lower = text.lowercased()
-        let number = lower.prefix { ("0"..."9").contains($0) || $0 == "." }
-        var unit = lower[number.endIndex...].trimmed
-        if unit.hasSuffix("b") { unit.removeLast() }
-        if unit.count == 2, unit.hasSuffix("i") { unit.removeLast() }
-        guard let power = ["", "k", "m", "g", "t", "p"].firstIndex(of: unit) else { return nil }
-        self.init(decimal: String(number), times: Int64(1) << Int64(10 * power))
-    }
-}

@@ -1,12 +1,10 @@
+import Primitives
+
 /// Lexical path operations, without file system access.
 public enum UnixPath {
     /// Resolves a path relative to a directory. `.` and `..` are eliminated, and the root has no parent.
     public static func joined(_ folder: String, _ path: String) -> String {
-        var names: [Substring] = []
-        for name in ((path.hasPrefix("/") ? "" : folder + "/") + path).split(separator: "/") where name != "." {
-            if name == ".." { _ = names.popLast() } else { names.append(name) }
-        }
-        return "/" + names.joined(separator: "/")
+        "/" + (path.hasPrefix("/") ? path : folder + "/" + path).pathNames.joined(separator: "/")
     }
 
     /// The last component; empty for the root.

@@ -1,3 +1,5 @@
+public import Primitives
+
 /// An instruction after variable expansion.
 public struct Step: Hashable, Sendable {
     public enum Work: Hashable, Sendable {
@@ -33,7 +35,7 @@ public enum ImageChange: Hashable, Sendable {
     case expose([String])
     case volumes([String])
     case stopSignal(String)
-    case healthcheck(HealthcheckInstruction)
+    case healthcheck(ImageHealthcheck)
     case onBuild(String)
     case author(String)
 }

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A JSON array of strings, such as `["/bin/sh", "-c"]`: the exec form of instructions.
 enum JSONList {
     enum Reading: Hashable {
@@ -26,7 +28,9 @@ enum JSONList {
             isFirst = false
             if rest.first == "\"" {
                 rest.removeFirst()
-                guard let text = string(&rest) else { return .none }
+                guard let text = rest.popJSONString(allowsControls: false, loneSurrogate: "\u{fffd}") else {
+                    return .none
+                }
                 texts.append(text)
             } else {
                 guard skipOther(&rest) else { return .none }
@@ -47,54 +51,6 @@ enum JSONList {
         let text = String(word)
         if ["true", "false", "null"].contains(text) { return true }
         return word.allSatisfy { "0123456789+-.eE".unicodeScalars.contains($0) } && Double(text) != nil
-    }
-
-    /// Reads up to and including the closing quote.
-    private static func string(_ rest: inout ArraySlice<Unicode.Scalar>) -> String? {
-        var text = String.UnicodeScalarView()
-        while let scalar = rest.popFirst() {
-            switch scalar {
-            case "\"": return String(text)
-            case "\\":
-                guard let escaped = escaped(&rest) else { return nil }
-                text.append(escaped)
-            case _ where scalar.value < 0x20: return nil
-            default: text.append(scalar)
-            }
-        }
-        return nil
-    }
-
-    private static func escaped(_ rest: inout ArraySlice<Unicode.Scalar>) -> Unicode.Scalar? {
-        switch rest.popFirst() {
-        case "\"": "\""
-        case "\\": "\\"
-        case "/": "/"
-        case "b": "\u{8}"
-        case "f": "\u{c}"
-        case "n": "\n"
-        case "r": "\r"
-        case "t": "\t"
-        case "u": unicode(&rest)
-        default: nil
-        }
-    }
-
-    private static func unicode(_ rest: inout ArraySlice<Unicode.Scalar>) -> Unicode.Scalar? {
-        guard let high = unit(&rest) else { return nil }
-        guard (0xd800..<0xdc00).contains(high) else { return Unicode.Scalar(high) ?? "\u{fffd}" }
-        guard rest.hasPrefix("\\u") else { return "\u{fffd}" }
-        rest = rest.dropFirst(2)
-        guard let low = unit(&rest) else { return nil }
-        guard (0xdc00..<0xe000).contains(low) else { return "\u{fffd}" }
-        return Unicode.Scalar(0x10000 + (high - 0xd800) << 10 + (low - 0xdc00))
-    }
-
-    private static func unit(_ rest: inout ArraySlice<Unicode.Scalar>) -> UInt32? {
-        let digits = rest.prefix(4)
-        guard digits.count == 4, digits.allSatisfy(\.properties.isASCIIHexDigit) else { return nil }
-        rest = rest.dropFirst(4)
-        return UInt32(String(digits), radix: 16)
     }
 
     /// Formats a command as the image history shows it.

@@ -1,6 +1,7 @@
 import ClusterWire
 import Glibc
 import LinuxSystem
+import Primitives
 
 /// swarmd's handle on ``GrantorProgram``.
 struct GrantorProcess {

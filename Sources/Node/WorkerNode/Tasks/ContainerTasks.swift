@@ -470,7 +470,7 @@ struct PreparedContainer {
 
 extension Healthcheck {
     /// Converts an image's health check; unset fields become zero.
-    public init(_ image: ImageConfig.Healthcheck) {
+    public init(_ image: ImageHealthcheck) {
         self.init(
             test: image.test, interval: image.interval ?? .zero, timeout: image.timeout ?? .zero,
             startPeriod: image.startPeriod ?? .zero, startInterval: image.startInterval ?? .zero,

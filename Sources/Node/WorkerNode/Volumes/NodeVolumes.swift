@@ -113,19 +113,11 @@ public final class NodeVolumes: Sendable {
             }
         }
         let drivers = plugins.names
-        let answers = await withTaskGroup(of: (String, Result<[PluginAnswer.Volume], PluginFault>).self) { group in
-            for driver in drivers {
-                group.addTask { [plugins] in
-                    do throws(PluginFault) {
-                        let volumes = try await plugins.list(driver)
-                        return (driver, .success(volumes))
-                    } catch { return (driver, .failure(error)) }
-                }
-            }
-            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        let answers = await drivers.concurrentMap { [plugins] driver -> Result<[PluginAnswer.Volume], PluginFault> in
+            do throws(PluginFault) { return .success(try await plugins.list(driver)) } catch { return .failure(error) }
         }
-        for driver in drivers {
-            switch answers[driver] {
+        for (driver, answer) in zip(drivers, answers) {
+            switch answer {
             case .success(let volumes):
                 for entry in volumes {
                     guard let name = entry.Name, !name.isEmpty else { continue }
@@ -135,7 +127,7 @@ public final class NodeVolumes: Sendable {
                     found[name] = volume
                 }
             case .failure(let fault) where fault.kind != .refused: warnings.append(fault.failure.message)
-            case .failure, nil: break
+            case .failure: break
             }
         }
         return (found.sorted { $0.key < $1.key }.map(\.value), warnings)
@@ -184,16 +176,11 @@ public final class NodeVolumes: Sendable {
         if let volume = try folders.find(name) { return volume }
         let drivers = plugins.names
         guard !drivers.isEmpty else { return nil }
-        let holders = await withTaskGroup(of: String?.self, returning: [String].self) { group in
-            for driver in drivers {
-                group.addTask { [plugins] in
-                    let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQueryTimeout)
-                    return answer?.Name == name ? driver : nil
-                }
-            }
-            return await group.reduce(into: [String]()) { if let driver = $1 { $0.append(driver) } }
+        let holders = await drivers.concurrentMap { [plugins] driver -> String? in
+            let answer = try? await plugins.find(name, in: driver, timeLimit: VolumeLimits.pluginQueryTimeout)
+            return answer?.Name == name ? driver : nil
         }
-        return holders.min().map { Volume(name: name, definition: VolumeDefinition(driver: $0)) }
+        return holders.compactMap { $0 }.min().map { Volume(name: name, definition: VolumeDefinition(driver: $0)) }
     }
 
     // MARK: Creating and removing

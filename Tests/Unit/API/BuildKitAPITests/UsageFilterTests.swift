@@ -1,3 +1,4 @@
+import Dockerfile
 import EngineAPI
 import Primitives
 import Testing
@@ -7,8 +8,8 @@ import Testing
 /// Filters of `du` and `prune` as buildx sends them.
 @Suite struct UsageFilterTests {
     private static let records = [
-        ("5a01", "regular", "RUN make, all", false), ("5a02", "regular", "COPY . /", true),
-        ("7b03", "exec.cachemount", "/root/.cache", false),
+        ("5a01", BuildCacheRecord.Kind.step, "RUN make, all", false), ("5a02", .step, "COPY . /", true),
+        ("7b03", .mount, "/root/.cache", false),
     ].map { (id, kind, text, isShared) in
         BuildCacheRecord(
             id: id, kind: kind, text: text, sizeBytes: 1, created: .zero, lastUsed: .zero, uses: 1, isInUse: false,

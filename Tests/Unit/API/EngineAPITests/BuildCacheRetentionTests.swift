@@ -1,3 +1,4 @@
+import Dockerfile
 import EngineAPI
 import Primitives
 import Testing
@@ -6,7 +7,7 @@ import Testing
     /// Five records of 10 bytes, from least to most recently used.
     private static let records = (1...5).map { number in
         BuildCacheRecord(
-            id: "\(number)", kind: "regular", text: "", sizeBytes: 10, created: .zero,
+            id: "\(number)", kind: .step, text: "", sizeBytes: 10, created: .zero,
             lastUsed: Timestamp(nanoseconds: Int64(number)), uses: 1, isInUse: false, isShared: false)
     }
 

@@ -10,6 +10,8 @@ import Testing
         let (reading, reader) = AsyncStream.makeStream(of: Void.self)
         defer { reader.finish() }
         let log = NodeEventLog(events)
+        let running = Task { await log.run() }
+        defer { running.cancel() }
         _ = log.clients.add(to: "box") {
             poll.finish()
             for await _ in reading {}

@@ -92,6 +92,7 @@ struct TwoTeams: Sendable {
             Role.allCases.map { (manager.acting(as: $0.caller), teams.socket($0), .all) }
             + [(worker, teams.workerSocket, .containers)]
         try await withThrowingTaskGroup(of: Void.self) { [teams, logger] group in
+            for api in [manager, worker] { group.addTask { await api.nodeEvents.run() } }
             for (api, path, scope) in sockets {
                 let (listening, signal) = AsyncStream.makeStream(of: Void.self)
                 let socket = try LocalSocket(at: path, mode: 0o600)

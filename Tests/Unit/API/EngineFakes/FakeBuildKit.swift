@@ -51,6 +51,7 @@ extension FakeEngine {
         let server = EngineServer(api: api, socket: socket, logger: logger) { continuation.finish() }
         return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await server.run() }
+            group.addTask { await api.nodeEvents.run() }
             for await _ in listening {}
             let result = try await body(engine)
             group.cancelAll()

@@ -1,4 +1,4 @@
-import Dockerfile
+public import Dockerfile
 public import EngineAPI
 import NIOCore
 import Primitives
@@ -47,7 +47,7 @@ public final class FakeBuilds: BuildPort {
     public func cacheRecords() async throws -> [BuildCacheRecord] {
         ["a", "b"].map { id in
             BuildCacheRecord(
-                id: id, kind: "regular", text: "RUN \(id)", sizeBytes: 1_000, created: .zero, lastUsed: .zero, uses: 1,
+                id: id, kind: .step, text: "RUN \(id)", sizeBytes: 1_000, created: .zero, lastUsed: .zero, uses: 1,
                 isInUse: false, isShared: id == "b")
         }
     }

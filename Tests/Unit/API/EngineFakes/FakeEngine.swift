@@ -47,6 +47,7 @@ public struct FakeEngine: Sendable {
         let server = EngineServer(api: api, socket: socket, scope: scope, logger: logger) { continuation.finish() }
         return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await server.run() }
+            group.addTask { await api.nodeEvents.run() }
             group.addTask { try await engine.cluster.executePlans(check: check) }
             for await _ in listening {}
             let result = try await body(engine)

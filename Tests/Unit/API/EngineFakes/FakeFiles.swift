@@ -2,7 +2,7 @@ import ClusterModel
 public import DockerSchema
 public import EngineAPI
 import NIOCore
-import Primitives
+public import Primitives
 
 /// The files of one container, `web`. It only records the requests.
 public actor FakeFiles: ContainerFilePort {

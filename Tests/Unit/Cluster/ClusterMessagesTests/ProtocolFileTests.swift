@@ -93,7 +93,7 @@ import Testing
         Checked("RecoveryKit", RecoveryKit.self), Checked("KitManifest", KitManifest.self),
         Checked("AwaitedData", AwaitedData.self), Checked("AwaitedData.Volume", AwaitedData.Volume.self),
         Checked("RefreshMark", RefreshMark.self),
-        Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
+        Checked("VolumeUsage", VolumeReading.self), Checked("RestoreOrder", RestoreOrder.self),
         Checked("BackupProgress", BackupProgress.self), Checked("RepositoryCheck", RepositoryCheck.self),
         Checked("FrontDoor", FrontDoor.self), Checked("ACMESettings", ACMESettings.self),
         Checked("ServedDashboard", ServedDashboard.self),

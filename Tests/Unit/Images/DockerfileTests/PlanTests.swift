@@ -140,7 +140,7 @@ import Testing
 
     @Test func healthcheckNoneAcceptsOptions() throws {
         let found = try steps("FROM a\nHEALTHCHECK --interval=5s NONE")
-        #expect(found[0].changes == [.healthcheck(HealthcheckInstruction(test: ["NONE"]))])
+        #expect(found[0].changes == [.healthcheck(ImageHealthcheck(test: ["NONE"]))])
     }
 
     @Test func neededStagesMustMatchTheNodesPlatform() throws {

@@ -1,5 +1,6 @@
 import Glibc
 import LinuxSystem
+import Primitives
 import Testing
 
 @testable import ContainerFiles
@@ -37,7 +38,7 @@ struct ChangeTests {
     @Test func addedModifiedAndDeletedPathsAreListed() async throws {
         let container = try changedContainer()
         let changes = try await files.changes(in: container.tree)
-        let letters: [FileChange.Kind: String] = [.modified: "C", .added: "A", .deleted: "D"]
+        let letters: [ContainerFileChange.Kind: String] = [.modified: "C", .added: "A", .deleted: "D"]
         #expect(
             changes.map { "\(letters[$0.kind] ?? "") \($0.path)" } == [
                 "C /etc/app/a", "A /gone", "C /keep", "D /keep/file", "C /kind", "C /lib", "A /lib/x", "C /usr",

@@ -2,6 +2,7 @@ import Foundation
 import Glibc
 import LinuxSystem
 import NIOCore
+import Primitives
 import Synchronization
 
 @testable import ContainerFiles

@@ -11,7 +11,7 @@ extension ContainerLaneTests {
         private func supervisor(_ id: String, _ fixture: Fixture) throws -> ProcessIdentity {
             let state = try StateRecord(
                 versionedBytes: File.read(fixture.folder + "/state/\(id)/state", maximumBytes: 1 << 20))
-            return ProcessIdentity(pid: state.supervisor.pid, startTime: state.supervisor.startTime)
+            return state.supervisor
         }
 
         @Test func aSignalToItsOwnProcessGroupDoesNotReachTheSupervisor() async throws {

@@ -119,7 +119,7 @@ import Testing
     /// Compose follows each run separately, so it would otherwise print the next run's lines twice.
     @Test(.timeLimit(.minutes(5))) func aFollowerEndsWithItsRunHoweverSoonTheNextBegins() async throws {
         func begin(_ run: Int) throws {
-            let process = RecordedProcess(pid: Int32(run), startTime: 1)
+            let process = ProcessIdentity(pid: Int32(run), startTime: 1)
             let start = Timestamp(nanoseconds: Int64(run) * 1_000_000_000)
             let record = StateRecord(
                 id: "a", supervisor: process, process: process, runFolder: folder, createdAt: start)

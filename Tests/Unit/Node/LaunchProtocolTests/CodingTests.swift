@@ -42,7 +42,7 @@ import Testing
     static let failure = LaunchFailure(
         stage: "exec", subject: "/nope", errno: 2, reason: "no such file or directory", exitCode: 127)
     static let state = StateRecord(
-        id: "x1", supervisor: RecordedProcess(pid: 1, startTime: 2), process: RecordedProcess(pid: 3, startTime: 4),
+        id: "x1", supervisor: ProcessIdentity(pid: 1, startTime: 2), process: ProcessIdentity(pid: 3, startTime: 4),
         runFolder: "/r", createdAt: Timestamp(nanoseconds: 5))
     static let exit = ExitRecord(
         exitCode: 137, signal: 9, wasOutOfMemory: true, startedAt: Timestamp(nanoseconds: 1),

@@ -1,4 +1,5 @@
 import ClusterModel
+import LinuxSystem
 import Primitives
 import Problems
 
@@ -38,17 +39,6 @@ extension EngineAPI {
             guard left > .zero else { return .failure(Failure(.deadlineExceeded, "other nodes took all the time")) }
             do { return .success(try await question(port, node, left)) } catch { return .failure(error) }
         }
-        return await withTaskGroup(of: (Node, Result<[Item], any Error>).self) { group in
-            var answers: [(Node, Result<[Item], any Error>)] = []
-            for (index, node) in nodes.enumerated() {
-                if index >= EngineLimits.surveyedNodesAtOnce, let done = await group.next() { answers.append(done) }
-                group.addTask {
-                    let answer = await ask(node)
-                    return (node, answer)
-                }
-            }
-            for await done in group { answers.append(done) }
-            return answers
-        }
+        return Array(zip(nodes, await nodes.concurrentMap(limit: EngineLimits.surveyedNodesAtOnce, ask)))
     }
 }

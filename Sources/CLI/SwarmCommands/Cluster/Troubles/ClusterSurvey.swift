@@ -1,4 +1,5 @@
 package import DockerSchema
+import LinuxSystem
 import StackClient
 package import SwarmClient
 
@@ -59,16 +60,9 @@ extension ClusterSurvey {
         var usage = previous
         usage.update(nodes, only: nil)
         let asked = usage.next(limit: CommandLimits.nodesAtOnce)
-        await withTaskGroup(of: (String, Result<[Docker.ContainerStats], CommandFailure>).self) { group in
-            for node in asked {
-                // Never wait for a second sample, not even the first time: the next survey provides it.
-                group.addTask {
-                    let usage = await engine.usage(of: node, [("one-shot", "1")])
-                    return (node, usage)
-                }
-            }
-            for await (node, answer) in group { usage.note(answer, of: node) }
-        }
+        // Never wait for a second sample, not even the first time: the next survey provides it.
+        let answers = await asked.concurrentMap { await engine.usage(of: $0, [("one-shot", "1")]) }
+        for (node, answer) in zip(asked, answers) { usage.note(answer, of: node) }
         let services = try await listed
         let ended = try await engine.endedTasks(of: services)
         let status = try await engine.problems()

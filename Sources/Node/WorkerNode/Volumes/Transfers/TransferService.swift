@@ -36,16 +36,16 @@ struct TransferService: RegistrableRPCService {
         }
     }
 
-    private func survey(_ measures: Bool) async throws -> [VolumeUsage] {
+    private func survey(_ measures: Bool) async throws -> [VolumeReading] {
         let volumes = transfers.volumes
         let all = volumes.reported
         let folders = all.filter { !$0.isMounted }.map { volumes.folders.data($0.name) }
         let bytes = measures ? try await sizes.measure(folders) : [:]
-        var found: [VolumeUsage] = []
+        var found: [VolumeReading] = []
         for volume in all {
             let progress = await transfers.progress(of: volume.name)
             found.append(
-                VolumeUsage(
+                VolumeReading(
                     name: volume.name, bytes: bytes[volumes.folders.data(volume.name)],
                     users: volumes.claims.activeUsers(of: volume.name).map(\.name), copiedBytes: progress?.copied ?? 0,
                     totalBytes: progress?.total ?? 0))
