@@ -193,8 +193,6 @@ public struct ImageRecord: Hashable, Sendable {
     }
 }
 
-/// One entry of an image's build history.
-
 public struct APIImageProgress: Hashable, Sendable {
     /// The layer, or empty for the whole image.
     public var id: String

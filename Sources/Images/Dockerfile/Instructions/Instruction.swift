@@ -92,5 +92,3 @@ public struct CopyInstruction: Hashable, Sendable {
     /// Nil means that archives from the context are unpacked, and archives from URLs are not.
     public var unpacks: Bool?
 }
-
-/// A HEALTHCHECK instruction. A nil field falls back to the base image, then to the engine's default.
