@@ -1,4 +1,4 @@
-public import LinuxSystem
+import LinuxSystem
 public import Primitives
 
 /// The location of a container's files: read-only layers, a writable directory, and mounts.

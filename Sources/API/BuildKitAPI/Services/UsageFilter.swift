@@ -115,5 +115,5 @@ struct UsageFilter: Sendable {
 
 extension BuildCacheRecord {
     /// Whether the record is the directory of a `RUN --mount=type=cache`, which commands can modify.
-    fileprivate var isMount: Bool { kind == "exec.cachemount" }
+    fileprivate var isMount: Bool { kind == .mount }
 }

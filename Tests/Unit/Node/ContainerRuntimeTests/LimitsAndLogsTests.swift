@@ -2,6 +2,7 @@ import ContainerRuntime
 import Glibc
 import LaunchProtocol
 import LinuxSystem
+import Primitives
 import Testing
 
 extension ContainerLaneTests {
