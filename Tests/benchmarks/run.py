@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """run.py PROGRAMS: measures /bin/true in a new container (`docker run --rm` on the default bridge) and in a running one
 (`docker exec`). The same client alternates between swarmd and Docker's daemon (newest.py). Also measures
-`swarmctl`, the start of both clients, and the runtimes without a daemon: this project's and `runc run`.
+`swarmctl`, the start of both clients, and the runtimes without a daemon: this project's and the newest `runc run`.
 
 Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (50) sets the
 repetitions, and FOLDER the location of the files (below /var/tmp). baseline.py describes BASELINE and PEERS.
@@ -16,6 +16,7 @@ import sys
 import tempfile
 import time
 
+import newest
 from baseline import WITH_PEERS, compare, find_sides
 from cluster import median, percentile, refuse_memory, setting, table
 from daemons import CGROUP, IMAGE, clients, prepared
@@ -24,6 +25,14 @@ ROUNDS = setting("ROUNDS", 50, 2)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
 # Pause after each container, so that cleanup by the daemon and the kernel does not slow down the next one.
 REST_SECONDS = 0.2
+# Runs its arguments for each line of input, and prints the milliseconds.
+STOPWATCH = """
+while read -r; do
+    began=${EPOCHREALTIME/[.,]/}
+    "$@" </dev/null || exit
+    echo "$((${EPOCHREALTIME/[.,]/} - began))e-3"
+done
+"""
 
 
 def timed(run):
@@ -60,10 +69,8 @@ def client_starts(sides, folder):
 
 
 @contextlib.contextmanager
-def own_runtime(tools, side, folder, root):
-    """Yields a function that runs a container. Releases have no runtime-bench: only container-init is the side's."""
-    name = side.file("own")
-    command = [f"{tools}/runtime-bench", f"{side.programs}/container-init", f"{folder}/{name}", f"/{CGROUP}/{name}", root]
+def runner(command):
+    """Yields a function that lets the command run one container, and returns the milliseconds that it reports."""
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         def run():
             process.stdin.write("\n")
@@ -72,14 +79,22 @@ def own_runtime(tools, side, folder, root):
             try:
                 return float(answer)
             except ValueError:
-                raise RuntimeError(answer or "runtime-bench has ended") from None
+                raise RuntimeError(answer or "a runtime has ended") from None
         yield run
 
 
+def own_runtime(tools, side, folder, root):
+    """Releases have no runtime-bench: only container-init is the side's."""
+    name = side.file("own")
+    init = f"{side.programs}/container-init"
+    return runner([f"{tools}/runtime-bench", init, f"{folder}/{name}", f"/{CGROUP}/{name}", root])
+
+
 def runc(folder, root):
-    """Returns a function that runs a container with runc."""
     os.makedirs(f"{folder}/bundle")
-    subprocess.run(["runc", "spec", "--bundle", f"{folder}/bundle"], check=True)
+    # A copy, because runc would start slower through the overlay.
+    program = shutil.copy(newest.DEBIAN / "usr/bin/runc", f"{folder}/bundle")
+    subprocess.run(newest.wrap(program, "spec", "--bundle", f"{folder}/bundle"), check=True)
     with open(f"{folder}/bundle/config.json") as file:
         spec = json.load(file)
     spec["process"].update(terminal=False, args=["/bin/true"])
@@ -87,9 +102,8 @@ def runc(folder, root):
     spec["linux"]["cgroupsPath"] = f"/{CGROUP}/runc"
     with open(f"{folder}/bundle/config.json", "w") as file:
         json.dump(spec, file)
-    return lambda: timed(lambda: subprocess.run(
-        ["runc", "--root", f"{folder}/runc", "run", "--bundle", f"{folder}/bundle", "bench"],
-        stdin=subprocess.DEVNULL, check=True))
+    run = [program, "--root", f"{folder}/runc", "run", "--bundle", f"{folder}/bundle", "bench"]
+    return runner(newest.wrap("bash", "-c", STOPWATCH, "bash", *run))
 
 
 def measure(sides, folder):
@@ -119,7 +133,7 @@ def measure(sides, folder):
         runtimes = {side.label("runtime"): stack.enter_context(own_runtime(sides[0].programs, side, folder, root))
                     for side in sides}
         if WITH_PEERS:
-            runtimes["runc"] = runc(folder, root)
+            runtimes["runc"] = stack.enter_context(runc(folder, root))
         figures["without a daemon"] = in_turns(runtimes)
         return figures
 
@@ -131,9 +145,8 @@ def ratio(figures, own, peer):
 def main():
     sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "runc"] if WITH_PEERS else ["docker"]:
-        if not shutil.which(name):
-            sys.exit(f"run.py: there is no {name} here: make bench-deps, and Docker's client")
+    if not shutil.which("docker"):
+        sys.exit("run.py: Docker's client is missing: make bench-deps")
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("run.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-run.", dir=FOLDER)
