@@ -64,6 +64,8 @@ public struct HostFirewall {
     private static let namedRules = 12
 
     private(set) var chains: [String: Chain] = [:]
+    /// Whether it can change without a transaction: ports enter and leave sets, and a table ends with its owner.
+    public private(set) var isVolatile = false
 
     /// - Parameter ruleset: the output of `nft list ruleset`. Changes need it with handles.
     public init(_ ruleset: String, families: [String] = ["ip", "inet"]) {
@@ -91,6 +93,7 @@ public struct HostFirewall {
                 guard isForeign else { continue }
                 chain.read(body, sets: sets)
                 chains[chain.name] = chain
+                isVolatile = isVolatile || isOwned || !sets.isEmpty
             default: break
             }
         }

@@ -18,8 +18,17 @@ extension KernelNetwork {
         return order
     }
 
+    private func readHostFirewall() throws -> HostFirewall {
+        let generation = try Firewall.generation()
+        if let known = hostRuleset.withLock({ $0 }), known.generation == generation { return HostFirewall(known.text) }
+        let text = try Firewall.ruleset()
+        let firewall = HostFirewall(text)
+        hostRuleset.withLock { $0 = firewall.isVolatile ? nil : (generation, text) }
+        return firewall
+    }
+
     func followHostFirewall() throws {
-        var firewall = HostFirewall(try Firewall.ruleset())
+        var firewall = try readHostFirewall()
         let changes = firewall.repairs(Self.order)
         for change in changes {
             // Ignore a rejected change here. ``hostFirewallDifferences()`` keeps reporting it.

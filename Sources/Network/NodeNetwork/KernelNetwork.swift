@@ -65,6 +65,8 @@ final class KernelNetwork: Sendable {
     let hostPorts = Mutex<HostPortState?>(nil)
     let ipv6 = Mutex(IPv6State())
     let unguardedPorts = Mutex<[UnguardedPorts]>([])
+    /// The host's last ruleset, if it holds for as long as its generation does.
+    let hostRuleset = Mutex<(generation: UInt32, text: String)?>(nil)
     let guards = Mutex(GuardState())
     let repairs = Mutex(RepairState())
 

@@ -30,6 +30,14 @@ import Testing
     }
 
     @Test(arguments: [
+        ("", false), ("set banned {\ntype ipv4_addr\n}", false), ("set web {\ntype inet_service\n}", true),
+        ("flags owner", true),
+    ])
+    func portSetsAndOwnersChangeAFirewallWithoutATransaction(part: String, expected: Bool) {
+        #expect(HostFirewall("table inet t {\n\(part)\nchain c {\n}\n}").isVolatile == expected)
+    }
+
+    @Test(arguments: [
         ("", "FORWARD"), ("jump DOCKER-USER", "FORWARD"), ("jump empty", "FORWARD"), ("jump guard", "FORWARD"),
         ("meta l4proto udp drop", "FORWARD"), ("limit rate over 9/second drop", "FORWARD"),
         ("tcp dport 25 drop|counter packets 1 bytes 2 reject", "FORWARD position 2"),
