@@ -180,7 +180,7 @@ extension Simulation {
 
     // MARK: Backups
 
-    private func backUp(_ tables: ClusterTables) {
+    func backUp(_ tables: ClusterTables) {
         trace("operator: backup at \(tables.index)")
         badDay.clusterBackups.append((tables, dataChecker))
         for agent in agents {
@@ -191,7 +191,7 @@ extension Simulation {
 
     /// Restores any backup. Its workers find the new manager one by one. Workers that joined later are turned away, and
     /// run their tasks until their machines are emptied.
-    private func restoreCluster() throws {
+    func restoreCluster() throws {
         guard let (backup, data) = chance.pick(badDay.clusterBackups) else { return }
         let strangers = agents.filter { backup.nodes[$0.id] == nil && !backup.roster.isRevoked($0.id) }
         if Set(workers(backup).map(\.id)) != Set(agents.map(\.id)) { coverage.note(.restoredWithOtherWorkers) }

@@ -3,13 +3,15 @@ import ClusterState
 import Orchestration
 import Primitives
 
-/// Faults and operators that hit moments of a transfer which are too short for chance.
+/// Faults and operators that hit moments which are too short for chance.
 extension Simulation {
     /// Only these seeds have traps, so that the recorded ones keep their runs.
     var hasTraps: Bool { (5_100..<5_900).contains(options.seed) && !agents.isEmpty }
     private static let interval: Microseconds = 20_000
     /// Outlasts a lease.
     private static let outage: Microseconds = 60_000_000
+    /// Enough for a task to start and write.
+    private static let firstWrites: Microseconds = 10_000_000
 
     /// - Parameter sprung: the transfers that have had their trap.
     func planTraps(sprung: Set<TransferID> = []) {
@@ -62,5 +64,47 @@ extension Simulation {
         default: return false
         }
         return true
+    }
+
+    /// Lets an update's task fail once it has written beside its predecessor, and then that one.
+    func planOverlapTraps() {
+        scheduler.after(Self.interval) { [self] in
+            if isCalm { return }
+            planOverlapTraps()
+            for agent in agents {
+                let writers = agent.writers.filter { $0.volume == nil && !$0.content.writes.isEmpty }
+                    .sorted { $0.content.origin.number < $1.content.origin.number }
+                guard let new = writers.last(where: { one in writers.count { $0.database == one.database } > 1 }),
+                    let old = writers.first(where: { $0.database == new.database })
+                else { continue }
+                trace("both tasks of \(new.database) fail, the newer one first")
+                for writer in [new, old] { _ = agent.endContainer(of: writer.task) }
+            }
+        }
+    }
+
+    /// Restores a backup from before the first start of a database with several mounts, while its node is away.
+    func planRestoreTraps(sprung: Set<ServiceID> = []) {
+        scheduler.after(Self.interval) { [self] in
+            if isCalm { return }
+            guard let tables = leader?.tables,
+                let service = tables.services.sorted.first(where: { service in
+                    !sprung.contains(service.id) && service.spec.task.isServer
+                        && service.spec.task.container.mounts.count > 1
+                        && tables.tasks(of: service.id).allSatisfy { $0.nodeID == nil }
+                })
+            else { return planRestoreTraps(sprung: sprung) }
+            planRestoreTraps(sprung: sprung.union([service.id]))
+            backUp(tables)
+            scheduler.after(Self.firstWrites) { [self] in
+                guard !isCalm, leader?.duties != nil,
+                    let backup = badDay.clusterBackups.last(where: { $0.tables.index == tables.index }),
+                    let home = agents.first(where: { $0.writers.contains { $0.service == service.id } })
+                else { return }
+                badDay.clusterBackups = [backup]
+                try restoreCluster()
+                home.cutOff(until: now + Self.outage)
+            }
+        }
     }
 }

@@ -66,9 +66,10 @@ package struct UnattendedWatch: Sendable {
         case .failed(let message): return .failed(.tasksFailed, message)
         case .timedOut(let message): return .failed(.timedOut, message)
         case .converged:
-            let names = Set(unproven).intersection(overtaken).union(replaced).sorted().joined(separator: ", ")
-            return names.isEmpty
-                ? .succeeded : .failed(.superseded, "changed by another command meanwhile: \(names)")
+            // A newer deployment's rollback restores a job's spec, but does not run it.
+            let unrun = deployment.changes.map(\.name).filter { names.contains($0) && tables.lacksRun(ofJob: $0) }
+            let lost = Set(unproven + unrun).intersection(overtaken).union(replaced).sorted().joined(separator: ", ")
+            return lost.isEmpty ? .succeeded : .failed(.superseded, "changed by another command meanwhile: \(lost)")
         }
     }
 }
@@ -86,6 +87,18 @@ extension ClusterTables {
             return change.fingerprint != nil && !change.holds(for: present?.spec)
                 && present?.hasRolledBackByItself != true
         }.map(\.name)
+    }
+
+    /// Whether this is a job without a schedule, and no task of its present spec has completed.
+    fileprivate func lacksRun(ofJob name: String) -> Bool {
+        guard let job = service(named: name), job.spec.mode.isJob, job.spec.schedule == nil,
+            !isMutant("UNRUN_JOB_TAKEN_FOR_DONE")
+        else { return false }
+        return !tasks(of: job.id).contains { task in
+            var spec = task.spec
+            spec.forceUpdate = job.spec.task.forceUpdate
+            return task.status.state == .complete && spec.makesSameTask(as: job.spec.task)
+        }
     }
 }
 

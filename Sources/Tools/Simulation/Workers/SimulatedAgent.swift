@@ -455,9 +455,11 @@ extension SimulatedAgent {
 
     /// Makes one running container exit.
     ///
+    /// - Parameter task: nil for any.
     /// - Returns: whether there was one.
-    func endContainer() -> Bool {
-        guard let id = containers.filter({ $0.value.state == .running }).keys.min() else { return false }
+    func endContainer(of task: TaskID? = nil) -> Bool {
+        let running = containers.filter { $0.value.state == .running && $0.key == task ?? $0.key }
+        guard let id = running.keys.min() else { return false }
         world.trace("the container of task \(id) on \(description.hostname) ends")
         exited(id, code: 1)
         return true

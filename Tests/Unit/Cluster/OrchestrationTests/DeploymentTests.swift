@@ -109,6 +109,27 @@ import Testing
         #expect(shop.images == (names.count == 2 ? ["api v1", "web v1"] : ["api v2", "web v2"]))
     }
 
+    @Test(arguments: [true, false])
+    mutating func `A job that a newer rollback restores counts only if it has run`(hasRun: Bool) throws {
+        var spec = ServiceSpec(
+            name: "job", labels: [ClusterTask.stackLabel: "shop"],
+            task: TaskSpec(container: ContainerSpec(image: "v1")),
+            mode: .replicatedJob(completions: 1, concurrent: 1))
+        let first = try shop.submit(["job"]) { $0.rollsBack = false }
+        let job = ServiceUpdates.created(ServiceID(value: 77), spec, now: shop.world.now)
+        try shop.propose(.create(.service(job)), by: first)
+        try shop.world.task(of: job, on: shop.world.nodeIDs[0], hasRun ? .complete : .failed)
+        try shop.watch(first)
+        let second = try shop.submit(["job"])
+        spec.task.container.image = "v2"
+        let next = ServiceUpdates.updated(try shop.service("job"), to: spec, now: shop.world.now)
+        try shop.propose(.update(.service(next), bySpec: true), by: second)
+        try shop.pass(seconds: 40, renewing: first)
+        try #require(shop[second]?.isRolledBack == true && shop.images.contains("job v1"))
+        try shop.pass(seconds: 60)
+        #expect(shop[first]?.isFinished == true && cause(first) == (hasRun ? nil : .superseded))
+    }
+
     @Test mutating func `A deployment of other services leaves a half one to the leader`() throws {
         let first = try shop.submit()
         try shop.write("api", image: "v2", by: first)

@@ -117,6 +117,21 @@ import Testing
         #expect(test.world.active(db).contains { $0.status.cause == .volumeMissing })
     }
 
+    @Test mutating func `Nor does it for a database that has a new name`() throws {
+        let mounts = [TransferWorld.mount("data"), TransferWorld.mount("wal")]
+        let db = try test.deploy("db", mounts) { $0.task.container.command = ["postgres"] }
+        try test.update(db) { $0.task.container.mounts.removeLast() }
+        try test.play(for: 10)
+        try test.move(from: 0, to: 1)
+        try test.play(for: 20)
+        try test.apply([.delete(.service(db.id), version: nil)])
+        try test.play(for: 20)
+        let renamed = try test.deploy("store", mounts) { $0.task.container.command = ["postgres"] }
+        try test.play(for: 10)
+        #expect(test.originals("data") == [1] && test.originals("wal") == [0])
+        #expect(test.world.active(renamed).map(\.status.cause) == [.volumeMissing])
+    }
+
     @Test mutating func aDrainMovesOneReplicaAtATime() throws {
         for node in [1, 2] { try test.set(node, .pause) }
         let members = try members()
