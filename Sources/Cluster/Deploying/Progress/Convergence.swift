@@ -132,7 +132,8 @@ public struct Convergence: Hashable, Sendable {
         case .rollbackCompleted:
             if !service.isAsRequested { verdict = .failed("the update was rolled back: \(reason)") }
         case .rollbackPaused: verdict = .failed("the rollback is paused: \(reason)")
-        case .paused: verdict = .failed("the update \(service.rollsBack ? "failed" : "is paused"): \(reason)")
+        case .paused where service.rollsBack: verdict = .failed("the update failed: \(reason)")
+        case .paused: verdict = .failed("the update is paused: \(reason)")
         case .completed: break
         }
     }
