@@ -113,7 +113,8 @@ const stories = {
     await see(".cost", "shop_data");
     await check("sftp");
     await press("Begin and download");
-    await see("[role=alert].bad", "refuse", 60);
+    // restic may exit before it has passed on the reason that ssh gives.
+    await until("the refusal", () => /refuses access|ssh cannot log in/.test(text("[role=alert].bad")), 60);
     // The server reads its authorized keys from the downloads.
     element("a", {href: URL.createObjectURL(new Blob([text(".copyable code")])), download: "authorized.txt"}).click();
     await typePassword("not the password");
