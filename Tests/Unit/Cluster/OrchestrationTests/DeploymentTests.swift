@@ -118,7 +118,8 @@ import Testing
         let first = try shop.submit(["job"]) { $0.rollsBack = false }
         let job = ServiceUpdates.created(ServiceID(value: 77), spec, now: shop.world.now)
         try shop.propose(.create(.service(job)), by: first)
-        try shop.world.task(of: job, on: shop.world.nodeIDs[0], hasRun ? .complete : .failed)
+        let node = try shop.world.node("n1")
+        try shop.world.task(of: job, on: node.id, hasRun ? .complete : .failed)
         try shop.watch(first)
         let second = try shop.submit(["job"])
         spec.task.container.image = "v2"
