@@ -22,7 +22,9 @@ package struct ImageLookup {
         case found(PinnedImage)
         /// The registry asks for an account, or for another one.
         case denied(String)
-        /// The registry does not have the image, or the lookup failed for another reason.
+        /// The registry says that it does not have the image.
+        case missing(String)
+        /// The lookup failed for another reason.
         case refused(String)
         /// The registry does not respond.
         case silent(String)
@@ -85,6 +87,10 @@ package struct ImageLookup {
             return .silent(failure.message)
         } catch let failure as CommandFailure where failure.httpStatus == 401 || failure.httpStatus == 403 {
             return .denied("\(failure)")
+        } catch let failure as CommandFailure
+            where failure.httpStatus == 404 && !failure.isUnknownRoute && !failure.isBlockedByProxy
+        {
+            return .missing("\(failure)")
         } catch {
             return .refused("\(error)")
         }
@@ -96,11 +102,15 @@ package struct ImageLookup {
         for (image, answer) in answers {
             switch answer {
             case .found: break
-            case .denied(let reason), .refused(let reason), .silent(let reason):
+            case .denied(let reason), .missing(let reason), .refused(let reason), .silent(let reason):
                 images[reason, default: []].append(image)
             }
         }
         if images.isEmpty { return nil }
+        let unresolved: [String] = images.values.flatMap { $0 }.sorted()
+        if unresolved.allSatisfy({ if case .missing? = answers[$0] { true } else { false } }) {
+            return "the registry has no \(unresolved.joined(separator: ", ")). Only a node's own copy can run."
+        }
         let lines = images.map { reason, names in
             // Most reasons name the image.
             if names.count == 1, names.allSatisfy({ reason.contains($0) }) { return reason }

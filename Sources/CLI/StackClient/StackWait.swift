@@ -58,7 +58,8 @@ struct StackWait {
             notes?.show(complete: progress.complete, open: progress.incomplete)
             if progress.isWorking {
                 printer.show(
-                    progress.line(progress.incomplete), problems: progress.problems, activity: look.activity(progress))
+                    progress.line(progress.incomplete), problems: progress.problems, activity: look.activity(progress),
+                    of: progress.open.map(\.facts))
             }
             if case .failed(let text) = verdict {
                 throw await error(for: CommandFailure(text, status: .notReached), progress, look)
@@ -94,12 +95,33 @@ struct StackWait {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
         var failure = await mistakes.explained(failure, by: culprits, engine)
         let tasks = progress.open.flatMap(\.facts.tasks).filter(\.isCurrent)
-        failure.isStuck = !tasks.isEmpty && tasks.allSatisfy { $0.state == .pending || $0.state == .rejected }
+        failure.isStuck = !tasks.isEmpty && tasks.allSatisfy(\.isStuck)
+        let unplaced = progress.open.filter { !$0.facts.tasks.contains { $0.isCurrent && $0.node?.isEmpty == false } }
+        for service in look.services where unplaced.contains(where: { $0.facts.id == service.ID }) {
+            if let remedy = await remedy(forConstraintsOf: service.Spec) { failure.message += "\n" + remedy }
+        }
         if let detachOptions, progress.open.contains(where: \.facts.crashesInFirstVersion) {
             failure.message +=
                 "\nIf it needs a later step, such as creating its schema, use x-pre-deploy or deploy with \(detachOptions)."
         }
         return scope.error(for: failure, open: progress.open.map(\.name))
+    }
+
+    /// Nil unless a trial with new tasks finds that only the constraints keep them off the nodes.
+    private func remedy(forConstraintsOf spec: Docker.ServiceSpec) async -> String? {
+        guard var task = spec.TaskTemplate, let constraints = task.Placement?.Constraints, !constraints.isEmpty
+        else { return nil }
+        var renewed = spec
+        task.ForceUpdate = (task.ForceUpdate ?? 0) &+ 1
+        renewed.TaskTemplate = task
+        let trial = Docker.PlacementTrial(Services: [renewed], Removed: [])
+        let outcomes: [Docker.TrialOutcome]? = try? await engine.post(["services", "placement"], [], trial)
+        guard outcomes?.first?.Obstacles.map(\.Filter) == ["constraints"] else { return nil }
+        let asksForLabel = constraints.contains {
+            if case .nodeLabel? = (try? Constraint(parsing: $0))?.key { true } else { false }
+        }
+        return "\(spec.Name ?? "") needs a node with \(constraints.joined(separator: " and ")). Correct its constraints"
+            + (asksForLabel ? ", or label a node with `swarmctl node update --label-add`." : ", or add such a node.")
     }
 
     /// Prints where the tasks run, and which have completed.
@@ -133,6 +155,13 @@ extension EngineClient {
         let requested = try await StackSnapshot(at: name, self).requested
         try await StackWait(engine: self, stack: name, options: wait, requested: requested, watchesRollbacks: true)
             .run()
+    }
+}
+
+extension TaskFacts {
+    /// Whether it cannot start, or its error already says where it has to listen instead.
+    fileprivate var isStuck: Bool {
+        state == .pending || state == .rejected || [.loopback, .otherPort].contains(cause?.listenerFault)
     }
 }
 

@@ -10,6 +10,8 @@ from mistakes import DJANGO_APP, TO_HTTPS, Keys, Mistake, Site, command, variabl
 from peers.databases.cell import Cell
 
 from harness import IMAGE, Result, basic, eventually, slow
+from harness.case import NUMBERS
+from harness.registry import Registry
 
 WAITING = "Still waiting, in case it recovers."
 
@@ -74,6 +76,38 @@ class Mistakes(Site):
         output = self.spawn([*deploy, self.name], stderr=subprocess.STDOUT, text=True).stdout.read()
         self.assertEqual((output.count("no queue"), output.count("Correct the program")), (1, 1), output)
         self.assertIn("no queue", self.swarmctl("stack", "status", self.name, must_succeed=False).output)
+
+    @slow
+    def test_failed_deployments_are_brief(self) -> None:
+        """The cause is said once during the wait, and once in the error, which scripts read alone."""
+        registry = self.enterContext(Registry(self.lab, 5000 + next(NUMBERS)))
+        nowhere = {"deploy": {"placement": {"constraints": ["node.labels.disk==ssd"]}}}
+        cases = {
+            "tag": ({"image": f"{registry.host}/shop:2"}, "cannot pull", "the registry has no"),
+            "port": ({"command": "httpd -f -p 3000"}, "listens on port 3000", "`port: 3000`"),
+            "crash": ({"command": "cat /queue"}, "non-zero exit", "Correct the program"),
+            "where": (nowhere, "constraints not satisfied", "disk==ssd. Correct its constraints, or label a node"),
+        }
+        clients = {}
+        for kind, (keys, _, _) in cases.items():
+            stack = self.name + kind
+            web = {"image": IMAGE, "init": True, "x-http": {"host": f"{stack}.test", "port": 8000}} | keys
+            path = self.write(f"{kind}.yml", {"x-swarm-edition": 2027, "services": {"web": web}})
+            options = ("--timeout=40s", "--resolve-image=" + ("always" if kind == "tag" else "never"), "-c", path)
+            deploy = self.command("swarmctl", "stack", "deploy", *options, stack)
+            clients[kind] = self.spawn(deploy, stderr=subprocess.STDOUT, text=True)
+        for kind, (_, cause, advice) in cases.items():
+            output = clients[kind].stdout.read()
+            # The task's own lines are indented. Only the cluster's first route gets the note on the front door.
+            lines = [line for line in output.splitlines() if not line.startswith(("    ", "The front door"))]
+            words = len(" ".join(lines).split())
+            print(f"{kind}: {words} words:\n{output}")
+            with self.subTest(kind):
+                self.assertIn(clients[kind].wait(), (2, 3))
+                self.assertLess(words, 120, output)
+                self.assertIn(output.count(cause), (1, 2), output)
+                self.assertIn(advice, output)
+                self.assertNotRegex(output, "only slow|cannot check")
 
     def test_crashes_end_a_first_deployment_with_the_edition(self) -> None:
         file = {"x-swarm-edition": 2027, "services": {"worker": {"image": IMAGE, "command": "cat /queue"}}}

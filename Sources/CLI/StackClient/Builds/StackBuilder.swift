@@ -149,7 +149,7 @@ struct StackBuilder {
         case .found: return false
         // Nothing can be pushed to an unreachable registry. If this node has the image, others may have it too.
         case .silent: return await !has("images", image, [])
-        case .denied, .refused: return true
+        case .denied, .missing, .refused: return true
         }
     }
 

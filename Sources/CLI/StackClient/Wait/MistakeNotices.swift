@@ -43,6 +43,13 @@ package struct MistakeNotices {
         return failure
     }
 
+    /// The IDs of the tasks that get a notice if their mistakes last.
+    static func tasksToName(among services: [ServiceFacts]) -> [String] {
+        var watch = MistakeWatch()
+        let times: [Duration] = [.zero, .seconds(Int32.max)]
+        return times.flatMap { watch.notices(about: services, at: $0, date: LocalTime.now) }.map(\.task)
+    }
+
     /// Whether a service's tasks run a known database, from more than one image.
     static func upgradesDatabase(_ tasks: [Docker.Task]) -> Bool {
         let specs = tasks.compactMap { $0.Spec.ContainerSpec }

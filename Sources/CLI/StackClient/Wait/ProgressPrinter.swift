@@ -1,3 +1,5 @@
+import ClusterModel
+package import Deploying
 package import SwarmClient
 
 /// Prints progress as one line that is rewritten on a terminal. Elsewhere each distinct line is printed once, even if a
@@ -7,6 +9,8 @@ package struct ProgressPrinter {
     private let output: CommandOutput
     private var last = ""
     private var printed: Set<String> = []
+    /// The errors of tasks that a line or a notice states, so that further lines in a log omit them.
+    private var statedErrors: Set<String> = []
 
     package init(isQuiet: Bool, to output: CommandOutput = .standard) {
         (self.isQuiet, self.output) = (isQuiet, output)
@@ -28,6 +32,22 @@ package struct ProgressPrinter {
         let room = width - activity.line.count - "; ".count
         if text.count <= room { return "\(text); \(activity.line)" }
         return room < CommandLimits.columnCharacters ? activity.line : "\(text.prefix(room - 1))…; \(activity.line)"
+    }
+
+    /// Shows the progress of a wait that also prints ``MistakeNotices`` about these services.
+    package mutating func show(_ text: String, problems: [String], activity: TaskActivity?, of services: [ServiceFacts])
+    {
+        if output.isTerminal || problems.isEmpty { return show(text, problems: problems, activity: activity) }
+        let tasks = services.flatMap(\.tasks).filter { !$0.error.isEmpty }
+        let noticed = MistakeNotices.tasksToName(among: services)
+        statedErrors.formUnion(tasks.filter { noticed.contains($0.id) }.map(\.error))
+        let news = problems.filter { problem in !statedErrors.contains { problem.hasSuffix($0) } }
+        show(text, problems: news, activity: activity)
+        // The successor of a rejected task repeats its error, after the time of each next attempt.
+        for task in tasks where task.state == .rejected && news.first?.hasSuffix(task.error) == true {
+            statedErrors.insert(task.error)
+            printed.insert(text)
+        }
     }
 
     package mutating func show(_ text: String, problems: [String], activity: TaskActivity? = nil) {

@@ -275,7 +275,7 @@ struct CommitDeployment {
         {
             switch answer {
             case .found: break
-            case .denied(let reason), .refused(let reason), .silent(let reason):
+            case .denied(let reason), .missing(let reason), .refused(let reason), .silent(let reason):
                 // An image may have been loaded on the nodes.
                 if (try? await engine.send("GET", ["images", image, "json"])) != nil { continue }
                 // The lookup may have failed because the daemon or the leader is away.

@@ -27,7 +27,7 @@ extension RegistryAuthOptions {
             switch answer {
             case .found: break
             case .denied: closed.append(image)
-            case .refused, .silent: unreadable.append(image)
+            case .missing, .refused, .silent: unreadable.append(image)
             }
         }
         // Some registries hide private images behind 404, and some are reachable only for the workers.

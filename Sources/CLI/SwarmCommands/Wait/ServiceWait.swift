@@ -97,7 +97,8 @@ struct ServiceWait {
             command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary, caution: poll.service.rollbackCaution))
             printer.show(
-                "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
+                "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first,
+                of: showsLog ? [facts] : [])
             switch progress.verdict {
             case .failed(let reason):
                 printer.end()
