@@ -81,8 +81,8 @@ extension Simulation {
     }
 
     /// - Parameter source: nil for `--empty`.
-    private func use(_ source: VolumeCandidate?, at mount: SlotMount, through process: ManagerProcess) {
-        let (tables, isForced) = (process.tables, !isCalm && chance.percent(30))
+    func use(_ source: VolumeCandidate?, at mount: SlotMount, insists: Bool = false, through process: ManagerProcess) {
+        let (tables, isForced) = (process.tables, insists || !isCalm && chance.percent(30))
         guard let database = mount.database else { return }
         let command =
             "volume use \(mount.slotName) of \(database): \(source.map { "\($0.node.id)/\($0.volume.name)" } ?? "--empty")"

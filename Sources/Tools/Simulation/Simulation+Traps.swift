@@ -11,7 +11,8 @@ extension Simulation {
     /// Outlasts a lease.
     private static let outage: Microseconds = 60_000_000
     /// Enough for a task to start and write.
-    private static let firstWrites: Microseconds = 10_000_000
+    private static let firstWrites: Microseconds = 5_000_000
+    private static let retryInterval: Microseconds = 2_000_000
 
     /// - Parameter sprung: the transfers that have had their trap.
     func planTraps(sprung: Set<TransferID> = []) {
@@ -66,45 +67,62 @@ extension Simulation {
         return true
     }
 
-    /// Lets an update's task fail once it has written beside its predecessor, and then that one.
+    /// Lets two overlapping tasks of a replica save and fail, so that the older volume has the last write.
     func planOverlapTraps() {
         scheduler.after(Self.interval) { [self] in
             if isCalm { return }
             planOverlapTraps()
             for agent in agents {
-                let writers = agent.writers.filter { $0.volume == nil && !$0.content.writes.isEmpty }
+                let writers = agent.writers.filter { $0.volume == nil }
                     .sorted { $0.content.origin.number < $1.content.origin.number }
                 guard let new = writers.last(where: { one in writers.count { $0.database == one.database } > 1 }),
                     let old = writers.first(where: { $0.database == new.database })
                 else { continue }
-                trace("both tasks of \(new.database) fail, the newer one first")
-                for writer in [new, old] { _ = agent.endContainer(of: writer.task) }
+                trace("both tasks of \(new.database) save and fail, the newer one first")
+                for writer in [new, old] {
+                    agent.write(as: writer.task)
+                    _ = agent.endContainer(of: writer.task)
+                }
             }
         }
     }
 
     /// Restores a backup from before the first start of a database with several mounts, while its node is away.
-    func planRestoreTraps(sprung: Set<ServiceID> = []) {
-        scheduler.after(Self.interval) { [self] in
+    func planRestoreTraps(after pause: Microseconds? = nil) {
+        scheduler.after(pause ?? Self.interval) { [self] in
             if isCalm { return }
             guard let tables = leader?.tables,
                 let service = tables.services.sorted.first(where: { service in
-                    !sprung.contains(service.id) && service.spec.task.isServer
-                        && service.spec.task.container.mounts.count > 1
+                    service.spec.task.isServer && service.spec.task.container.mounts.count > 1
+                        && service.volumeBindings.isEmpty
                         && tables.tasks(of: service.id).allSatisfy { $0.nodeID == nil }
                 })
-            else { return planRestoreTraps(sprung: sprung) }
-            planRestoreTraps(sprung: sprung.union([service.id]))
+            else { return planRestoreTraps() }
             backUp(tables)
             scheduler.after(Self.firstWrites) { [self] in
                 guard !isCalm, leader?.duties != nil,
                     let backup = badDay.clusterBackups.last(where: { $0.tables.index == tables.index }),
                     let home = agents.first(where: { $0.writers.contains { $0.service == service.id } })
-                else { return }
+                else { return planRestoreTraps() }
                 badDay.clusterBackups = [backup]
                 try restoreCluster()
                 home.cutOff(until: now + Self.outage)
+                giveUpFirstVolume(of: service.id, until: now + Self.outage)
+                planRestoreTraps(after: Self.outage)
             }
+        }
+    }
+
+    /// Repeats `volume use --empty --force` for the service's first mount until the managers accept it.
+    private func giveUpFirstVolume(of id: ServiceID, until end: Microseconds) {
+        scheduler.after(Self.retryInterval) { [self] in
+            guard !isCalm, now < end else { return }
+            if let leader, leader.duties != nil, let service = leader.tables.services[id] {
+                guard service.volumeBindings.isEmpty, let mount = SlotMount.all(of: service, in: leader.tables).first
+                else { return }
+                use(nil, at: mount, insists: true, through: leader)
+            }
+            giveUpFirstVolume(of: id, until: end)
         }
     }
 }
