@@ -7,6 +7,8 @@ import Primitives
 extension Simulation {
     /// Only these seeds have traps, so that the recorded ones keep their runs.
     var hasTraps: Bool { (5_100..<5_900).contains(options.seed) && !agents.isEmpty }
+    /// Only the later half, because overlaps replace the moves that the other traps need.
+    var hasOverlapTraps: Bool { hasTraps && options.hasSavers && options.seed >= 5_500 }
     private static let interval: Microseconds = 20_000
     /// Outlasts a lease.
     private static let outage: Microseconds = 60_000_000

@@ -103,7 +103,7 @@ extension Simulation {
             makeCache(of: &spec)
             spec.mode = .replicated(UInt64(chance.pick(1...Int(Self.mostReplicas))))
             spec.task.container.labels[TaskSpec.saverLabel] = ["filled", "", nil][chance.pick(0...2)]
-            if !spec.task.savesAtStop || hasTraps { spec.update.order = .startFirst }
+            if !spec.task.savesAtStop || hasOverlapTraps { spec.update.order = .startFirst }
             spec.task.container.mounts[0] = Mount(source: .volume(name: "", copiesImageContent: true), target: "/data")
         } else if options.kind == .mounts, !options.isOfTakeovers, shared == nil, chance.percent(20) {
             makeCache(of: &spec)

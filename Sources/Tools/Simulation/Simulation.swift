@@ -128,7 +128,7 @@ public final class Simulation {
         if !agents.isEmpty { planVolumeSteps() }
         if options.isOfTakeovers, !hasTraps || options.kind != .takeovers { planSourceLoss() }
         if hasTraps { planTraps() }
-        if hasTraps, options.hasSavers { planOverlapTraps() }
+        if hasOverlapTraps { planOverlapTraps() }
         if hasTraps, options.kind == .mounts, options.isBadDay { planRestoreTraps() }
         if options.ailments > 0 { planSickness() }
         if options.fullDataDisks > 0 { planFullDisks() }
