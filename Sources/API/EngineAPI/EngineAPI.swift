@@ -53,7 +53,7 @@ public struct EngineAPI: Sendable {
     let audit: AuditWriter
     /// False for requests that a manager has forwarded, and recorded.
     var recordsCalls = true
-    /// The daemon runs it.
+    /// The log of the node's events, which the daemon runs.
     public let nodeEvents: NodeEventLog
     let usageFeed: UsageFeed
     /// Logs the failure of a write that must not fail its request.
@@ -73,7 +73,7 @@ public struct EngineAPI: Sendable {
     /// Why this manager does not serve the dashboard with these settings; nil if it does.
     let dashboardFault: @Sendable (ServedDashboard) -> String?
     let users: UserGate
-    /// The daemon runs them.
+    /// The listeners for users, which the daemon runs.
     let userListeners: UserListeners?
 
     /// - Parameters:

@@ -38,7 +38,7 @@ public actor UserListeners {
     nonisolated let place: @Sendable () -> Place?
     private let logger: Logger
     private let loginSocket: String
-    /// What ``run(serving:)`` serves; nil before that.
+    /// The API and its socket for logins; nil before ``run(serving:)``.
     private var served: (api: EngineAPI, logins: LoginSocket)?
     private nonisolated let context = Mutex<NIOSSLContext?>(nil)
     private var certified: Certified?
