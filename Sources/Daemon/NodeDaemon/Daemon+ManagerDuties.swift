@@ -24,8 +24,12 @@ extension Daemon {
             })
         let notifying = Task { await suspension.run() }
         defer { notifying.cancel() }
-        while true {
-            if let current = runtime, let manager = current.manager {
+        let polling = Task {
+            repeat { roleChecks.continuation.yield() } while (try? await PollTimer.wait(Daemon.roleInterval)) != nil
+        }
+        defer { polling.cancel() }
+        for await _ in roleChecks.stream {
+            while !Task.isCancelled, let current = runtime, let manager = current.manager {
                 let keeper = SourceKeeper(manager: manager, node: current.id, work: work)
                 let notifier = Notifier(courier: api.courier, log: log) {
                     manager.isLeader && manager.roster.cluster?.isDrill != true
@@ -51,14 +55,12 @@ extension Daemon {
                         await manager.observingAsLeader(
                             { notifier.observe($0, isNewLeader: $1) }, during: { await notifier.run() })
                     }
-                    while !Task.isCancelled, runtime?.manager === manager {
-                        try? await PollTimer.wait(Daemon.roleInterval)
-                    }
+                    for await _ in roleChecks.stream where runtime?.manager !== manager { break }
                     group.cancelAll()
                 }
             }
             if runtime?.keeper.suspension != nil { suspension.onSuspended() }
-            try await PollTimer.wait(Daemon.roleInterval)
         }
+        throw CancellationError()
     }
 }

@@ -42,6 +42,8 @@ public actor Daemon {
     private var isMoving = false
     private nonisolated let nodeFailure = Mutex<Failure?>(nil)
     private let nodeEnd: (stream: AsyncStream<Failure>, source: AsyncStream<Failure>.Continuation)
+    /// Makes ``runManagerDuties(_:)`` look at the node's role. It would otherwise miss a new cluster's first failures.
+    nonisolated let roleChecks = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
     /// Polling interval while waiting for an address change to finish.
     private static let movePollInterval = Duration.milliseconds(50)
@@ -315,7 +317,10 @@ public actor Daemon {
                 .unavailable, "this node is already joining, leaving or changing its swarm: try again in a moment")
         }
         isChanging = true
-        defer { isChanging = false }
+        defer {
+            isChanging = false
+            roleChecks.continuation.yield()
+        }
         return try await body(self)
     }
 }

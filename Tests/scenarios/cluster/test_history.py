@@ -7,7 +7,7 @@ from pathlib import Path
 
 from status import StatusCase
 
-from harness import IMAGE, LabCase, releases, slow
+from harness import IMAGE, LabCase, eventually, releases, slow
 from harness.forge import Repository
 
 IDLE = {"image": IMAGE, "command": "sleep 1d", "stop_signal": "KILL", "deploy": {"update_config": {"monitor": "1ms"}}}
@@ -20,6 +20,9 @@ class HistoryCase(StatusCase):
         self.assertIn(result.status, (0, 2), result.output)
         return [event for event in json.loads(result.stdout)["History"] if event.get("Stack") == self.name]
 
+    def kinds_and_logs(self) -> list[tuple[str, list[str]]]:
+        return [(event["Kind"], event["Log"]) for event in self.history()]
+
     def logs(self, *words: object) -> list[str]:
         return self.swarmctl("stack", "logs", "--raw", *words, self.name).stdout.splitlines()
 
@@ -28,12 +31,18 @@ class HistoryCase(StatusCase):
         web["deploy"] = IDLE["deploy"] | {"restart_policy": {"delay": "1ms"}}
         self.deploy({"services": {"web": web}})
 
+    def crash_once(self) -> None:
+        """Deploys a service whose first task crashes, and waits until the history has its log."""
+        self.deploy_fragile("until rm /mnt/night 2>/dev/null; do sleep 0.1; done; echo once; exit 3")
+        self.write("night", "")
+        eventually(lambda: self.assertIn(["once"], [log for _, log in self.kinds_and_logs()]))
+
     def crash(self, times: int) -> None:
         """Deploys a service that works, then crashes at least so often, and is repaired by a second deployment."""
         script = "cd /mnt; until [ -e night ]; do sleep 0.1; done; echo >>night; echo crash $$(wc -l <night); exit 3"
         self.deploy_fragile(script)
         night = self.write("night", "")
-        self.becomes(lambda: ["crash 1"] in [one["Log"] for one in self.history() if one["Kind"] == "crash-loop"], True)
+        eventually(lambda: self.assertIn(("crash-loop", ["crash 1"]), self.kinds_and_logs()))
         # A new version ends the backoff between restarts.
         while (count := len(night.read_text())) <= times:
             self.swarmctl("service", "update", "--detach", "--force", f"{self.name}_web")
@@ -94,10 +103,7 @@ class LastNight(HistoryCase):
         self.assertEqual(self.logs(), [])
 
     def test_a_single_crash_is_listed(self) -> None:
-        script = "until rm /mnt/night 2>/dev/null; do sleep 0.1; done; echo once; exit 3"
-        self.deploy_fragile(script)
-        self.write("night", "")
-        self.becomes(lambda: ["once"] in [event["Log"] for event in self.history()], True)
+        self.crash_once()
 
     def test_a_rollback_is_listed(self) -> None:
         self.deploy({"services": {"web": IDLE}})
@@ -111,6 +117,16 @@ class LastNight(HistoryCase):
         self.swarmctl("service", "update", "--detach", "--env-add=A=1", f"{self.name}_web")
         self.assertEqual([event["Kind"] for event in self.history()], ["deployment", "service-change"])
         self.assertIn("12h", self.swarmctl("status", "--since=yesterday", must_succeed=False).stderr)
+
+
+@slow
+class HistoryOfNewClusters(HistoryCase):
+    def test_a_crash_right_after_init_is_listed(self) -> None:
+        # Each round begins at another moment between two of the daemon's periodic checks.
+        for _ in range(8):
+            self.swarmctl("leave", "--force")
+            self.swarmctl("init", "--advertise-addr", self.bed.address("n1"))
+            self.crash_once()
 
 
 @slow
