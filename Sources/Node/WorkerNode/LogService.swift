@@ -54,8 +54,11 @@ struct LogService: RegistrableRPCService {
 
     /// All logs are opened first, for a common cut-off: later lines are sent by the follow phase, in order.
     private func open(_ task: TaskID, _ query: LogQuery, keptName: String = "") async throws -> OpenLog {
+        let wasKept = runtime.keptLogs.lines(of: task) != nil
         var lines = try runtime.logs(of: task, query).makeAsyncIterator()
         try await lines.open()
+        // The container may have been removed just before its log was opened.
+        if !wasKept, runtime.keptLogs.lines(of: task) != nil { return try await open(task, query, keptName: keptName) }
         return (task, keptName, lines)
     }
 
