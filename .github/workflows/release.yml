@@ -89,13 +89,12 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/download-artifact@v7
         with: {name: files-amd64, path: .build/release-files/amd64}
+      # A pattern may match no artifact, whereas a download that breaks fails the job.
       - uses: actions/download-artifact@v7
-        id: arm64
-        continue-on-error: true
-        with: {name: files-arm64, path: .build/release-files/arm64}
-      - name: Leave out ARM64
-        if: steps.arm64.outcome != 'success'
+        with: {pattern: files-arm64, merge-multiple: true, path: .build/release-files/arm64}
+      - name: Leave out ARM64 if it was not built
         run: |
+          if compgen -G '.build/release-files/arm64/*.deb'; then exit; fi
           rm -rf .build/release-files/arm64
           echo "::warning::This release has no files for ARM64, because their build failed."
       - run: make release-sign
