@@ -162,6 +162,7 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
     case backUpVolume = "volume backup <volume>"
     case restoreVolume = "volume restore <volume>"
     case restoreVolumeAs = "volume restore <volume> --as <name>"
+    case restoreVolumeAt = "volume restore <volume> --at <moment>"
     case restoreStack = "stack restore <stack>"
     case restoreStackAt = "stack restore <stack> --at <moment>"
     case forceUndoRestore = "stack restore <stack> --undo --force"
@@ -194,12 +195,25 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
     }
 
     /// The command as it is typed.
-    public func line(_ values: any CustomStringConvertible...) -> String { words(values).joined(separator: " ") }
+    public func line(_ values: any CustomStringConvertible...) -> String { words(values).shellLine }
 
     /// The command in backticks, for a sentence.
-    public func callAsFunction(_ values: any CustomStringConvertible...) -> String {
-        "`" + words(values).joined(separator: " ") + "`"
-    }
+    public func callAsFunction(_ values: any CustomStringConvertible...) -> String { "`\(words(values).shellLine)`" }
 
     public var description: String { self() }
+}
+
+extension String {
+    /// The text as one word for a shell, in quotes if it needs them.
+    public var shellWord: String {
+        // Shells expand `!`, except before `=`.
+        let isPlain = replacing("!=", with: "=").utf8.allSatisfy { $0.isLetterOrDigit || "-_./:=@,".utf8.contains($0) }
+        if isPlain, !isEmpty { return self }
+        // By scalar: a quote followed by a combining accent is one `Character`, but still a quote to the shell.
+        return "'" + unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+    }
+}
+
+extension [String] {
+    public var shellLine: String { map(\.shellWord).joined(separator: " ") }
 }

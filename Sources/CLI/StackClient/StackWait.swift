@@ -53,6 +53,7 @@ struct StackWait {
                 try scope.absorb(look.services, into: &requested, networks: networks)
             }
             let neighbours = scope.neighbours
+            watch.seenProblems = mistakes.seenProblems
             let (progress, verdict) = watch.judge(
                 look.facts(requested), neighbours: neighbours, at: .now - start, date: LocalTime.now)
             notes?.show(complete: progress.complete, open: progress.incomplete)
@@ -72,7 +73,10 @@ struct StackWait {
             }
             if let lack { throw scope.error(for: lack, open: open.map(\.name)) }
             if case .timedOut(let text) = verdict {
-                throw await error(for: CommandFailure(text, status: .timedOut), progress, look)
+                var failure = CommandFailure(text, status: .timedOut)
+                let seen = progress.problems.filter { watch.seenProblems.contains($0) }
+                failure.shownCauses = TaskProblems.grouped(seen).map { "; " + $0 }.joined()
+                throw await error(for: failure, progress, look)
             }
             if verdict == .converged {
                 printer.end()

@@ -33,8 +33,13 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     package var isOvertaken = false
     /// Whether a task waits for the user's choice of its data, which the message offers.
     package var awaitsChoice = false
-    /// The last lines and remedies that the message lacks, because the command has shown them.
-    package var shownText = ""
+    /// The causes, and the last lines and remedies, that the message lacks, because the command has shown them.
+    package var (shownCauses, shownText) = ("", "")
+    /// The message for a reader who has seen nothing else. Summaries take its first line.
+    package var wholeMessage: String {
+        let end = message.firstIndex(of: "\n") ?? message.endIndex
+        return "\(message[..<end])\(shownCauses)\(message[end...])\(shownText)"
+    }
     /// Whether a timeout has met only tasks that cannot start, so that a longer one would not help.
     package var isStuck = false
     /// Whether the client has lost touch with a deployment that the leader may still execute.

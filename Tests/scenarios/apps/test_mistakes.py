@@ -77,9 +77,32 @@ class Mistakes(Site):
         self.assertEqual((output.count("no queue"), output.count("Correct the program")), (1, 1), output)
         self.assertIn("no queue", self.swarmctl("stack", "status", self.name, must_succeed=False).output)
 
+    def fail_at_once(self, cases: dict[str, Keys], is_update: bool = False) -> dict[str, str]:
+        """Returns what each deployment has printed to one log, without the task's own lines, which are indented."""
+
+        def deploy(kind: str, keys: Keys, *options: str) -> subprocess.Popen[str]:
+            stack = self.name + kind
+            web = {"image": IMAGE, "init": True, "x-http": {"host": f"{stack}.test", "port": 8000}} | keys
+            edition = {} if kind.startswith("plain") else {"x-swarm-edition": 2027}
+            path = self.write(f"{kind}.yml", edition | {"services": {"web": web}})
+            options += ("--resolve-image=" + ("always" if kind == "tag" else "never"), "-c", path, stack)
+            words = self.command("swarmctl", "stack", "deploy", *options)
+            return self.spawn(words, stderr=subprocess.STDOUT, text=True)
+
+        good = {"command": "httpd -f -p 8000"}
+        for client in [deploy(kind, good) for kind in cases if is_update]:
+            output = client.stdout.read()
+            self.assertEqual(client.wait(), 0, output)
+        clients, outputs = {kind: deploy(kind, keys, "--timeout=40s") for kind, keys in cases.items()}, {}
+        for kind, client in clients.items():
+            # Only the cluster's first route gets the note on the front door.
+            outputs[kind] = "".join(line for line in client.stdout if not line.startswith(("    ", "The front door")))
+            print(f"{kind}: {len(outputs[kind].split())} words:\n{outputs[kind]}")
+            self.assertIn(client.wait(), (2, 3), outputs[kind])
+        return outputs
+
     @slow
     def test_failed_deployments_are_brief(self) -> None:
-        """The cause is said once during the wait, and once in the error, which scripts read alone."""
         registry = self.enterContext(Registry(self.lab, 5000 + next(NUMBERS)))
         nowhere = {"deploy": {"placement": {"constraints": ["node.labels.disk==ssd"]}}}
         cases = {
@@ -88,26 +111,31 @@ class Mistakes(Site):
             "crash": ({"command": "cat /queue"}, "non-zero exit", "Correct the program"),
             "where": (nowhere, "constraints not satisfied", "disk==ssd. Correct its constraints, or label a node"),
         }
-        clients = {}
-        for kind, (keys, _, _) in cases.items():
-            stack = self.name + kind
-            web = {"image": IMAGE, "init": True, "x-http": {"host": f"{stack}.test", "port": 8000}} | keys
-            path = self.write(f"{kind}.yml", {"x-swarm-edition": 2027, "services": {"web": web}})
-            options = ("--timeout=40s", "--resolve-image=" + ("always" if kind == "tag" else "never"), "-c", path)
-            deploy = self.command("swarmctl", "stack", "deploy", *options, stack)
-            clients[kind] = self.spawn(deploy, stderr=subprocess.STDOUT, text=True)
+        outputs = self.fail_at_once({kind: keys for kind, (keys, _, _) in cases.items()})
         for kind, (_, cause, advice) in cases.items():
-            output = clients[kind].stdout.read()
-            # The task's own lines are indented. Only the cluster's first route gets the note on the front door.
-            lines = [line for line in output.splitlines() if not line.startswith(("    ", "The front door"))]
-            words = len(" ".join(lines).split())
-            print(f"{kind}: {words} words:\n{output}")
             with self.subTest(kind):
-                self.assertIn(clients[kind].wait(), (2, 3))
-                self.assertLess(words, 120, output)
+                output = outputs[kind]
+                self.assertLess(len(output.split()), 120, output)
                 self.assertIn(output.count(cause), (1, 2), output)
                 self.assertIn(advice, output)
                 self.assertNotRegex(output, "only slow|cannot check")
+
+    @slow
+    def test_failed_updates_repeat_nothing(self) -> None:
+        port, local = {"command": "httpd -f -p 3000"}, {"command": "httpd -f -p 127.0.0.1:8000"}
+        sound = {"command": "httpd -f -h /www -p 8000"}
+        check = sound | {"healthcheck": {"test": "wget -q -O /dev/null 127.0.0.1:8000/none", "interval": "3s"}}
+        cases = {"port": port, "plainport": port, "local": local, "plainlocal": local, "check": check}
+        outputs = self.fail_at_once(cases | {"hook": sound | {"x-pre-deploy": "cat /queue"}}, is_update=True)
+        for kind in ("port", "plainport"):
+            self.assertEqual(outputs[kind].count("listens on port 3000"), 1, outputs[kind])
+        record = self.swarmctl("stack", "status", f"{self.name}port", must_succeed=False).output
+        self.assertRegex(record, "not complete after.*listens on port 3000")
+        for kind in ("local", "plainlocal"):
+            self.assertIn("only at 127.0.0.1", outputs[kind])
+            self.assertNotRegex(outputs[kind], r"(?m)^\S+_web: .*only at 127.0.0.1")
+        self.assertIn("Correct the check", outputs["check"])
+        self.assertIn(f"not changed: {self.name}hook_web_pre-deploy: task: non-zero exit (1)\n", outputs["hook"])
 
     def test_crashes_end_a_first_deployment_with_the_edition(self) -> None:
         file = {"x-swarm-edition": 2027, "services": {"worker": {"image": IMAGE, "command": "cat /queue"}}}

@@ -263,6 +263,7 @@ class RefusedRecoveries(LossCase):
 
         self.lose_all(2)
         self.assertIn("Would restore", self.restore("--dry-run").stdout)
+        self.assertIn("restore --kit shop.kit\n", self.restore("--dry-run", "--keep-for", "n1", node="n2").stdout)
         self.is_untouched()
         self.is_refused("not a recovery kit", "--kit", "token")
         self.is_refused("the oldest is of", "--at", "3 days ago")
@@ -283,7 +284,8 @@ class RefusedRecoveries(LossCase):
 
         self.lose_all(2)
         self.assertIn("--kit shop.kit", self.swarmctl("restore", "shop.kit", must_succeed=False).stderr)
-        self.assertIn("0 of 1 services", self.restore("--at", earlier, "--keep-for", "n1", node="n2").stdout)
+        printed = self.restore("--at", earlier, "--keep-for", "n1", node="n2").stdout
+        self.assertRegex(printed, r"(?s)0 of 1 services.*swarmctl restore --kit shop.kit\n")
         self.restore(node="n2")
         self.has_orders(1, node="n2")
 

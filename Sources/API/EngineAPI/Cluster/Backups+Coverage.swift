@@ -54,7 +54,7 @@ extension BackupRequests {
         var hints: [String: String] = [:]
         for (_, data, gap) in tables.undecidedData(await surveyed().scope)
         where data.services.contains(where: { $0.spec.stack == stack }) {
-            let command = Docker.Remedy("", gap.takesYes ? .includeInKit : .excludeFromKit, data.name).Command
+            let command = (gap.takesYes ? Remedy.includeInKit : .excludeFromKit).line(data.name)
             hints[data.name] =
                 "\(data.name) is in no backup of the recovery kit, and \(gap.rawValue). Give its bind "
                 + "\(gap.takesYes ? "`x-backup: true` or " : "")`x-backup: false`, or run `\(command)`"

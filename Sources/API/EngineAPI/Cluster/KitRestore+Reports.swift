@@ -13,12 +13,12 @@ extension Docker.KitPlan {
     /// - Parameters:
     ///   - tables: the state from which the cluster begins.
     ///   - local: the data that its only node gets.
-    public init(_ tables: ClusterTables, local: [LostData], images: Int, warnings: [String]) {
+    public init(_ tables: ClusterTables, local: [LostData], images: Int, warnings: [String], kit: String?) {
         self.init()
         SavedAt = tables.cluster?.recovery?.savedAt.rfc3339 ?? ""
         Stacks = Set(tables.services.sorted.compactMap(\.spec.stack)).sorted()
         (Services, Secrets, Users) = (tables.services.count, tables.secrets.count, tables.users.count)
-        (Certificates, Images, Warnings, Steps) = (tables.certificates.count, images, warnings, tables.stepsOfRecovery)
+        (Certificates, Images, Warnings, Steps) = (tables.certificates.count, images, warnings, tables.steps(kit: kit))
         Data = (local + tables.lostData).sorted { ($0.name, $0.hostname) < ($1.name, $1.hostname) }.map { data in
             var item = Item()
             (item.Name, item.From, item.Backup) = (data.name, data.hostname, data.snapshot)
@@ -30,10 +30,10 @@ extension Docker.KitPlan {
 }
 
 extension Docker.KitProgress {
-    init(_ tables: ClusterTables) throws(Failure) {
+    init(_ tables: ClusterTables, kit: String?) throws(Failure) {
         guard tables.cluster?.recovery != nil else { throw Failure(.notFound, "this cluster does not come from a kit") }
         self.init()
-        (Services, Steps) = (tables.services.count, tables.stepsOfRecovery)
+        (Services, Steps) = (tables.services.count, tables.steps(kit: kit))
         Restoring = tables.nextRecovery(on: tables.availableNodes)?.group.map(\.title) ?? []
         Faults = tables.lostData.filter { !$0.fault.isEmpty }.map { "\($0.title) is not restored: \($0.fault)" }
         for service in tables.services.sorted {
@@ -46,15 +46,15 @@ extension Docker.KitProgress {
 }
 
 extension ClusterTables {
-    /// The steps that a recovery leaves to the user.
-    fileprivate var stepsOfRecovery: [Docker.Remedy] {
+    /// The steps that a recovery leaves to the user, whose kit is at this path.
+    fileprivate func steps(kit: String?) -> [Docker.Remedy] {
         guard let cluster, let recovery = cluster.recovery,
             let first = nodes.sorted.min(by: { $0.meta.createdAt < $1.meta.createdAt })
         else { return [] }
         var steps: [Docker.Remedy] = []
         func add(_ purpose: String, _ commands: [[String]] = []) {
             var step = Docker.Remedy(purpose)
-            step.Command = commands.map { Docker.Remedy("", words: $0).Command }.joined(separator: "\n")
+            step.Command = commands.map(\.shellLine).joined(separator: "\n")
             steps.append(step)
         }
         let sites = routedServices.map(\.spec) + [cluster.frontDoor.dashboardSite].compactMap { $0 }
@@ -76,7 +76,7 @@ extension ClusterTables {
         if !commands.isEmpty {
             add("To run the services that fit no node on \(first.hostname), with their data", commands)
         }
-        let again = Remedy.restoreFromKit.words(["FILE"]) + (recovery.isDrill ? ["--drill"] : [])
+        let again = Remedy.restoreFromKit.words([kit ?? "FILE"]) + (recovery.isDrill ? ["--drill"] : [])
         if lostData.contains(where: \.isReserved) {
             add("To restore the data of --keep-for on the present nodes", [again])
         }

@@ -46,7 +46,8 @@ enum SwarmRoute: SubjectRoute {
         case .backup: try await api.swarmBackup(exchange)
         case .restore: try await api.swarmRestore(exchange)
         case .restoreKit: try await api.restoreFromKit(exchange)
-        case .kitProgress: try Reply.json(try Docker.KitProgress(try await api.managerTables()))
+        case .kitProgress:
+            try Reply.json(try Docker.KitProgress(try await api.managerTables(), kit: exchange.query["file"]))
         case .networkCheck: try await api.networkCheck()
         case .logs: try await api.clusterLogs(exchange)
         case .tokens: try await api.expiringTokens(exchange)

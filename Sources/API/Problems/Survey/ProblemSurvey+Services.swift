@@ -371,7 +371,8 @@ extension ProblemSurvey {
         }) {
             problem.details += late.texts(of: .lateStart).map { .open($0) }
         } else if tasks.contains(where: { $0.status.cause == .unhealthy }) {
-            problem.details.append(.open("if it only needs longer to start, raise start_period in its healthcheck"))
+            problem.details.append(
+                .open("correct the check; if it only needs longer to start, raise start_period in its healthcheck"))
         }
         let limited = tasks.first { $0.status.cause != .outOfMemory && !$0.status.findings.isDisjoint(with: .limits) }
         for text in limited?.texts(of: .limits) ?? [] { problem.details.append(.open(text)) }

@@ -24,20 +24,20 @@ public struct VolumeMove: Hashable, Sendable {
         let type = definition.options["type"].map { " (type \($0))" } ?? ""
         let what = isPlugin ? "\(field) \(definition.driver)" : field + type
         let holders = nodes.isEmpty ? "the nodes where it was used" : nodes.joined(separator: ", ")
-        let folder = ShellWords.quoted(folder)
+        let folder = folder.shellWord
         var lines = [
             "\(place): \(what): volume \(volume) exists as a folder on nodes and cannot be converted; nothing was deployed",
             "  Its data is in \(folder) on \(holders).",
             "  To keep using these folders, remove \(isPlugin ? "driver and driver_opts" : "driver_opts") of "
                 + "volumes.\(key) from the file.",
-            "  Otherwise, stop the services that use it: swarmctl service rm \(services.map(ShellWords.quoted).joined(separator: " "))",
+            "  Otherwise, stop the services that use it: swarmctl service rm \(services.shellLine)",
         ]
         if let copy = copy(from: folder) {
             lines.append("  Wait until `swarmctl ps` on the nodes no longer lists their containers.")
             lines.append("  Copy the data, on the node whose data you want to keep:")
             lines.append("    " + copy)
         }
-        lines.append("  Then, on \(holders): swarmctl volume rm \(ShellWords.quoted(volume))")
+        lines.append("  Then, on \(holders): swarmctl volume rm \(volume.shellWord)")
         lines.append("  Finally, deploy again.")
         return lines.joined(separator: "\n")
     }
@@ -53,7 +53,7 @@ public struct VolumeMove: Hashable, Sendable {
         }
         if type == "tmpfs" { return nil }
         if mountOptions.contains(where: { $0 == "bind" || $0 == "rbind" }) {
-            let target = ShellWords.quoted(device)
+            let target = device.shellWord
             return "mkdir -p \(target) && \(copy)\(target)/"
         }
         // Docker takes the server of `:/export` from the options.
@@ -61,9 +61,9 @@ public struct VolumeMove: Hashable, Sendable {
             device = server.dropFirst(5) + device
         }
         let others = mountOptions.filter { !$0.hasPrefix("addr=") }.joined(separator: ",")
-        let options = others.isEmpty ? "" : "-o \(ShellWords.quoted(others)) "
+        let options = others.isEmpty ? "" : "-o \(others.shellWord) "
         return
-            "mount -t \(ShellWords.quoted(type)) \(options)\(ShellWords.quoted(device)) /mnt && \(copy)/mnt/ && umount /mnt"
+            "mount -t \(type.shellWord) \(options)\(device.shellWord) /mnt && \(copy)/mnt/ && umount /mnt"
     }
 
     private var mountOptions: [String] {

@@ -1,13 +1,5 @@
-import Primitives
-
 /// Shell-style word splitting.
 public enum ShellWords {
-    /// Quotes `text` for the shell if needed.
-    public static func quoted(_ text: String) -> String {
-        let isPlain = text.utf8.allSatisfy { $0.isLetterOrDigit || "/_-.:@".utf8.contains($0) }
-        return isPlain && !text.isEmpty ? text : "'" + text.replacing("'", with: "'\\''") + "'"
-    }
-
     /// Splits a command line as a shell does, without its expansions; nil for an unclosed quote or a trailing
     /// backslash.
     ///

@@ -275,7 +275,7 @@ package final class DeploymentRecorder: CommandRecord {
     func stop(after failure: CommandFailure) async throws {
         state.withLock { state in
             state.draft.cause = Cause(failure.deploymentCause)
-            state.draft.message = Self.masked(failure.message + failure.shownText, state.secrets)
+            state.draft.message = Self.masked(failure.wholeMessage, state.secrets)
         }
         try await report()
     }
@@ -287,7 +287,7 @@ package final class DeploymentRecorder: CommandRecord {
         }
         state.withLock { state in
             (state.draft.phase, state.draft.cause) = (.rollingBack, Cause(failure.deploymentCause))
-            state.draft.message = Self.masked(failure.message + failure.shownText, state.secrets)
+            state.draft.message = Self.masked(failure.wholeMessage, state.secrets)
         }
         mark(.rollback, "", .running)
     }
@@ -313,7 +313,7 @@ package final class DeploymentRecorder: CommandRecord {
             }
             state.draft.phase = failure == nil ? .succeeded : .failed
             state.draft.cause = failure.map { Cause($0.deploymentCause) }
-            state.draft.message = Self.masked(failure.map { $0.message + $0.shownText } ?? "", state.secrets)
+            state.draft.message = Self.masked(failure?.wholeMessage ?? "", state.secrets)
         }
         do { try await enqueueReport() } catch {
             if failure == nil { engine.output.warning("the deployment's outcome is not recorded yet: \(error)") }

@@ -119,7 +119,9 @@ extension Docker.Task {
         case .unhealthy? where Status.knownCause == .missingCheck:
             return "The image cannot run the program of its health check. Add that program, correct the healthcheck, "
                 + "or set `disable: true` in it. HTTP and TCP probes of x-readiness need no program."
-        case .unhealthy?: return "If the program only needs longer to start, raise start_period in its healthcheck."
+        case .unhealthy?:
+            return "Correct the check or the program. "
+                + "If the program only needs longer to start, raise start_period in its healthcheck."
         case .portClosed? where Status.causeSubject == TaskCause.nowhere:
             return "A slow program needs a longer --timeout or start_period, and a repair by hand the order stop-first."
         case .outOfMemory?:

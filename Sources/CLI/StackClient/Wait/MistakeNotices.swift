@@ -13,6 +13,8 @@ package struct MistakeNotices {
     private var namedKills: Set<String?> = []
     /// The ``pattern(of:)`` of each line of logs and remedies that the reader of the command's error has seen.
     private var shownLines: Set<String> = []
+    /// The problems that notices have stated on the screen or in the log that also gets the command's error.
+    private(set) var seenProblems: Set<String> = []
     private let blamesSettings, repeatsLines: Bool
     /// The IDs of the tasks that had not ended when the command began, or at a later look.
     var livingTasks: Set<String> = []
@@ -104,6 +106,10 @@ package struct MistakeNotices {
             let log = await engine.excerpt(of: task)
             let lines = (hasShown(log) ? [] : log) + remedies.filter { !namedFindings.contains($0) }
             if isSeen { shownLines.formUnion(lines.map(Self.pattern)) }
+            if isSeen, engine.output.isMerged, let error = task.Status.Err.map(TerminalText.line), !error.isEmpty {
+                let problems = services.first { $0.id == task.ServiceID }?.problems(besides: []) ?? []
+                seenProblems.formUnion(problems.filter { $0.hasSuffix(error) })
+            }
             namedFindings.formUnion(lines)
             text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
         }

@@ -40,7 +40,8 @@ package struct ProgressPrinter {
         if output.isTerminal || problems.isEmpty { return show(text, problems: problems, activity: activity) }
         let tasks = services.flatMap(\.tasks).filter { !$0.error.isEmpty }
         let noticed = MistakeNotices.tasksToName(among: services)
-        statedErrors.formUnion(tasks.filter { noticed.contains($0.id) }.map(\.error))
+        // A wrong listener gets a notice, or else fails the update, whose error states it.
+        statedErrors.formUnion(tasks.filter { noticed.contains($0.id) || $0.cause?.listenerFault != nil }.map(\.error))
         let news = problems.filter { problem in !statedErrors.contains { problem.hasSuffix($0) } }
         show(text, problems: news, activity: activity)
         // The successor of a rejected task repeats its error, after the time of each next attempt.

@@ -65,8 +65,7 @@ struct SecurityFacts {
     static func remedy(for spec: ServiceSpec, _ change: String, options: [String]) -> String {
         if let stack = spec.stack { return "\(change): edit the compose file of \(stack), and deploy it" }
         if options.isEmpty { return "\(change): create the service again with that change" }
-        let words = (options + [spec.name]).map { Docker.Remedy("", $0).Command }
-        return "\(change): swarmctl service update \(words.joined(separator: " "))"
+        return "\(change): " + (Remedy.updateService.words() + options + [spec.name]).shellLine
     }
 
     private static func ports(of service: Docker.Service, _ spec: ServiceSpec) -> [SecurityFinding] {

@@ -30,7 +30,7 @@ struct KitCheck: EngineCommand {
         } catch var failure as CommandFailure where failure.httpStatus == 503 {
             // The daemon advises `init`, after which the machine could no longer restore the kit.
             if (try? await engine.get(["info"], as: Docker.Info.self))?.Swarm.LocalNodeState == "inactive" {
-                let command = Docker.Remedy("", "swarmctl", "restore", "--kit", file ?? "FILE", "--dry-run").Command
+                let command = Remedy.restoreFromKit.line(file ?? "FILE") + " --dry-run"
                 failure.message =
                     "this machine is in no cluster, so it has no backups to check. To see what a kit would bring back "
                     + "here, run `\(command)`"

@@ -73,7 +73,7 @@ struct KitRestoreOptions: ParsableArguments {
         (addresses.AdvertiseAddr, addresses.ListenAddr) = (manager.advertiseAddr, manager.listenAddr)
         addresses.DataPathAddr = manager.dataPathAddr
         (request.Addresses, request.Drill, request.DryRun, request.Force) = (addresses, drill, dryRun, manager.force)
-        (request.Backups, request.KeepFor, request.Without) = (backup, keepFor, without)
+        (request.Backups, request.KeepFor, request.Without, request.File) = (backup, keepFor, without, file)
         if let at, !BackupMoment.isNewest(at) {
             guard case .until(let time) = try BackupMoment(at, now: Clock.wallTime, offset: BackupText.offset(at:))
             else {
@@ -86,19 +86,19 @@ struct KitRestoreOptions: ParsableArguments {
         let plan = try await send(request, engine)
         let (isNew, migrations) = (plan != nil, plan?.Migrations ?? [])
         if dryRun {
-            show(migrations + (plan?.Steps ?? []), file)
+            show(migrations + (plan?.Steps ?? []))
             return Console.line("\nThis was a dry run: nothing was changed.")
         }
         if isNew {
             Console.line("The cluster has started after \(Humanize.seconds(.now - began)); waiting for its services")
         }
-        let (progress, failure) = try await awaitServices(of: plan, engine)
+        let (progress, failure) = try await awaitServices(of: plan, file, engine)
         let open = progress.Starting.merging(progress.Waiting) { $1 }
         Console.line(
             "\nThe \(isNew ? "" : "rest of the ")\(drill ? "drill" : "recovery") took \(Humanize.seconds(.now - began)): "
                 + "\(progress.Services - open.count) of \(progress.Services) services are back.")
         for (name, reason) in open.sorted(by: <) {
-            Console.line("  \(name): \(BackupText.printable(named(reason, file)))")
+            Console.line("  \(name): \(BackupText.printable(reason))")
         }
         let place = request.Kit.repository.name
         let hasMoved = place != kit.repository.name || request.Kit.stateRepository.name != kit.stateRepository.name
@@ -114,7 +114,7 @@ struct KitRestoreOptions: ParsableArguments {
             renewal.Command += " --identity KEY"
         }
         let renews = !drill && (access.isGiven || hasMoved || sharesRootKey)
-        show(migrations + progress.Steps + (renews ? [renewal] : []), file)
+        show(migrations + progress.Steps + (renews ? [renewal] : []))
         let errors = progress.Faults.map(BackupText.printable) + (failure.map { [$0.message] } ?? [])
         if !errors.isEmpty { throw CommandFailure(errors.joined(separator: "\n")) }
     }
@@ -182,23 +182,18 @@ struct KitRestoreOptions: ParsableArguments {
         }
     }
 
-    private func show(_ steps: [Docker.Remedy], _ file: String) {
+    private func show(_ steps: [Docker.Remedy]) {
         if !steps.isEmpty { Console.line(dryRun ? "\nLeft to do afterwards:" : "\nLeft to do:") }
         for step in steps {
             Console.line("  - \(BackupAnswer.withLocalTimes(step.Purpose))\(step.Command.isEmpty ? "." : ":")")
             for command in step.Command.split(separator: "\n") {
-                Console.line("      " + BackupText.printable(named(String(command), file)))
+                Console.line("      " + BackupText.printable(String(command)))
             }
         }
     }
 
-    /// swarmd does not know the file's name.
-    private func named(_ text: String, _ file: String) -> String {
-        text.replacing("--kit FILE", with: Docker.Remedy("", "--kit", file).Command)
-    }
-
     /// - Returns: the progress, with the watch's open services as `Starting`, and the error if these fail the recovery.
-    private func awaitServices(of plan: Docker.KitPlan?, _ engine: EngineClient) async throws
+    private func awaitServices(of plan: Docker.KitPlan?, _ file: String, _ engine: EngineClient) async throws
         -> (Docker.KitProgress, CommandFailure?)
     {
         func begin() -> RestoreWait {
@@ -207,7 +202,7 @@ struct KitRestoreOptions: ParsableArguments {
         }
         var (wait, changed, fewest, restoring) = (begin(), ContinuousClock.now, Int.max, [String]())
         while true {
-            var progress = try await engine.get(Self.path, as: Docker.KitProgress.self)
+            var progress = try await engine.get(Self.path, [("file", file)], as: Docker.KitProgress.self)
             for title in progress.Restoring where !restoring.contains(title) {
                 Console.line("Restoring \(BackupText.printable(title))")
             }

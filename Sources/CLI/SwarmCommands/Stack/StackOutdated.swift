@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import Primitives
 import SourceSchema
 import StackClient
 import SwarmClient
@@ -57,10 +58,8 @@ extension ImageCheck {
 }
 
 extension ImageCheck.Service {
-    /// The names of services need no quotes.
     fileprivate func command(updating services: [Self]) -> String {
-        let start = Docker.Remedy("", "swarmctl", "stack", "update", Stack ?? "").Command
-        return ([start] + services.map(\.Name)).joined(separator: " ")
+        (["swarmctl", "stack", "update", Stack ?? ""] + services.map(\.Name)).shellLine
     }
 
     fileprivate var remedies: [String] {
@@ -72,7 +71,7 @@ extension ImageCheck.Service {
             lines = ["Automatic updates skip \(Name): \(reason).\(way)"]
         }
         for image in images {
-            let update = Docker.Remedy("", "swarmctl", "service", "update", "--image", image, Name).Command
+            let update = Remedy.setImage.line(image, Name)
             lines.append("To move \(Name) on" + (Stack == nil ? ": \(update)" : ", deploy it with: image: \(image)"))
         }
         return lines + [NewMinorWarning, NewMajorWarning].compactMap { $0.map { "\(Name): \($0)" } }

@@ -83,13 +83,13 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 
     /// The option with its value, quoted for a shell.
-    public var description: String { kind.option + (kind.takesValue ? " " + Self.quoted(value) : "") }
+    public var description: String { kind.option + (kind.takesValue ? " " + value.shellWord : "") }
 
     public static func < (a: Self, b: Self) -> Bool { (a.kind.rawValue, a.value) < (b.kind.rawValue, b.value) }
 
     /// The command that grants all of them.
     public static func command(_ allowances: [Allowance], stack: String) -> String {
-        (Remedy.allow.words([quoted(stack)]) + Set(allowances).sorted().map(\.description)).joined(separator: " ")
+        ([Remedy.allow.line(stack)] + Set(allowances).sorted().map(\.description)).joined(separator: " ")
     }
 
     static func capability(_ text: String) -> String {
@@ -101,11 +101,6 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
     static func size(_ bytes: Int64) -> String {
         let units: [(shift: Int64, letter: String)] = [(30, "G"), (20, "M"), (10, "K")]
         return units.first { bytes % (1 << $0.shift) == 0 }.map { "\(bytes >> $0.shift)\($0.letter)" } ?? "\(bytes)"
-    }
-
-    private static func quoted(_ text: String) -> String {
-        if text.utf8.allSatisfy({ $0.isLetterOrDigit || "-_./:".utf8.contains($0) }), text.first != "-" { return text }
-        return "'" + text.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 }
 

@@ -188,7 +188,9 @@ extension DeploymentMachine {
         }
         let run = Convergence(job, expectsRun: true)
         switch run.verdict {
-        case .failed(let reason): return failure(.tasksFailed, "\(job.name): \(reason)")
+        case .failed(let reason):
+            let failed = job.update?.state == .paused ? job.tasks.last { $0.isCurrent && !$0.error.isEmpty } : nil
+            return failure(.tasksFailed, "\(job.name): \(failed?.error ?? reason)")
         case .converged:
             var event = DeploymentEvent(.hookEnded, service.name, at: seen.now)
             (event.service, event.lines) = (id, ["\(job.name): \(run.outcome) after \(time.inSeconds)"])

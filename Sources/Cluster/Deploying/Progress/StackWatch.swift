@@ -29,6 +29,8 @@ public struct StackWatch: Sendable {
     private let countsAllFailures: Bool
     /// Whether a command has rolled the stack back, so that the former versions are watched for failures.
     public var watchesRollbacks = false
+    /// The problems of tasks that the reader has seen, which the text of a timeout omits.
+    public var seenProblems: Set<String> = []
 
     /// - Parameters:
     ///   - plan: says which services are new, and which are watched strictly: even after their health check has
@@ -102,7 +104,7 @@ public struct StackWatch: Sendable {
             return (progress, .waiting)
         }
         var parts = [progress.incomplete.joined(separator: ", ")] + progress.failures
-        parts += TaskProblems.grouped(progress.problems)
+        parts += TaskProblems.grouped(progress.problems.filter { !seenProblems.contains($0) })
         parts += progress.services.compactMap(\.facts.activity).prefix(1)
         let text = "stack \(stack): not complete after \(limit.inSeconds): \(parts.joined(separator: "; "))"
         return (progress, .timedOut(text))

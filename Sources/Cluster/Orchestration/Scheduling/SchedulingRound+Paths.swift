@@ -178,9 +178,7 @@ extension SchedulingRound {
         text = wait.text(for: task.serviceName, obstacle: text, creates: creates)
         if let folder = tables.awaitedFolder(around: wait.path) {
             let node = wait.reason == .onlyInBackup ? wait.hostname + "/" : ""
-            let isPlain = folder.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
-            let word = isPlain ? folder : "'" + folder.replacing("'", with: "'\\''") + "'"
-            text += "; \(Remedy.restoreVolume("\(node)\(word)")) brings its backup back"
+            text += "; \(Remedy.restoreVolume(node + folder)) brings its backup back"
         }
         // The cause would cancel a move of the task's volumes.
         if wait.isTransient, task.status.cause != .folderUnavailable { return batch.explain(task, text, now: now) }

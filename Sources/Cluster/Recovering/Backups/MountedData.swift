@@ -23,8 +23,10 @@ struct MountedData: Sendable {
     ///
     /// - Parameter moment: an id or a time. Without it, the restore would take a later backup of the empty volume.
     func remedy(from saved: String, at moment: String) -> String {
-        let words = saved == name ? "\(saved) --at \(moment)" : "\(place.hostname)/\(saved) --as \(name)"
-        return "stop its tasks and run \(Remedy.restoreVolume(words)) to continue with the backup"
+        let command =
+            saved == name
+            ? Remedy.restoreVolumeAt(saved, moment) : Remedy.restoreVolumeAs("\(place.hostname)/\(saved)", name)
+        return "stop its tasks and run \(command) to continue with the backup"
     }
 
     /// The data of all slots; that of the first one for a job. A name that depends on the node is listed for each one.

@@ -342,9 +342,9 @@ public struct RestorePlanning: Sendable {
                 stop.append("\(Remedy.scale(spec.name, 0))")
                 start.append("\(Remedy.scale(spec.name, replicas))")
             } else {
-                let constraint = "node.id!=\(node.id) \(spec.name)"
-                stop.append("\(Remedy.addConstraint(constraint))")
-                start.append("\(Remedy.removeConstraint(constraint))")
+                let constraint = "node.id!=\(node.id)"
+                stop.append("\(Remedy.addConstraint(constraint, spec.name))")
+                start.append("\(Remedy.removeConstraint(constraint, spec.name))")
             }
         }
         throw Failure(

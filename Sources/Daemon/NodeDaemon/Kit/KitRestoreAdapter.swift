@@ -56,7 +56,7 @@ final class KitRestoreAdapter: KitRestorePort {
         var line = Docker.KitRestoreLine()
         line.Plan = .init(
             plan.restoring.tables, local: plan.local.map(\.data), images: plan.manifest.images.count,
-            warnings: plan.warnings)
+            warnings: plan.warnings, kit: request.File)
         let (data, services) = (plan.local.map(\.data) + plan.restoring.tables.lostData, plan.saved.services.sorted)
         line.Plan?.Migrations = Docker.Remedy.migrations(missedBy: data, in: plan.saved)
         line.Plan?.ChangedImages = Docker.Remedy.images(changedSince: data, of: services, in: plan.saved)

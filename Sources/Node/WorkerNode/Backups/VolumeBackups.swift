@@ -429,9 +429,9 @@ public final class VolumeBackups: Sendable {
         try volumes.checkUsable(volume.name)
         let users = volumes.users(of: volume.name)
         if users.isEmpty { return }
-        let containers = users.filter { $0.kind == .container }.map(\.name).joined(separator: " ")
-        let advice =
-            containers.isEmpty ? "wait until it has stopped" : "run \(Remedy.forceRemoveContainer(containers)) there"
+        let containers = users.filter { $0.kind == .container }.map(\.name)
+        let removal = (Remedy.forceRemoveContainer.words() + containers).shellLine
+        let advice = containers.isEmpty ? "wait until it has stopped" : "run `\(removal)` there"
         throw Failure(
             .conflict,
             "the volume \(volume.name) on \(hostname) is in use by \(users.map(\.name).joined(separator: ", ")): "

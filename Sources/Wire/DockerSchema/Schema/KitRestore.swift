@@ -4,6 +4,8 @@ extension Docker {
     /// The body of `POST /swarm/restore/kit`, which is not in Docker's API.
     public struct KitRestore: Codable, Hashable, Sendable {
         public var Kit: KitFile
+        /// The kit's path on the client, for the commands that the answer advises.
+        public var File: String?
         public var Addresses: RecoveryRequest?
         public var Drill, DryRun, Force: Bool?
         /// Later states and backups are not used.

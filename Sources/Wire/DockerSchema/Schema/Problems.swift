@@ -131,13 +131,7 @@ extension Docker {
 
         public init(_ purpose: String, words: [String]) {
             Purpose = purpose
-            Command = words.map(Remedy.quoted).joined(separator: " ")
-        }
-
-        private static func quoted(_ word: String) -> String {
-            let isPlain = word.utf8.allSatisfy { $0.isLetterOrDigit || "-_./:=".utf8.contains($0) }
-            if isPlain, !word.isEmpty { return word }
-            return "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+            Command = words.shellLine
         }
     }
 }

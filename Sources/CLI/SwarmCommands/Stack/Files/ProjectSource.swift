@@ -1,6 +1,7 @@
 import ArgumentParser
 package import Compose
 import Glibc
+import Primitives
 package import SwarmClient
 
 /// The files of a Compose project, read as `stack deploy` reads them in the project's folder.
@@ -20,8 +21,8 @@ package struct ProjectSource: Codable, Hashable, Sendable {
     /// The command that deploys the files again with the same images, as a shell takes it.
     package var deployCommand: String {
         let words = arguments { String($0.trimmingPrefix(folder + "/")) } + ["--resolve-image", "changed", name]
-        return "cd \(ShellWords.quoted(folder)) && swarmctl stack deploy "
-            + words.map(ShellWords.quoted).joined(separator: " ")
+        return "cd \(folder.shellWord) && swarmctl stack deploy "
+            + words.shellLine
     }
 
     /// Activates profiles until the files have all of these services. Compose's labels do not name them.

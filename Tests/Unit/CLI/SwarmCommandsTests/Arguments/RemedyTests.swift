@@ -1,4 +1,5 @@
 import ArgumentParser
+import Compose
 import Primitives
 import Testing
 
@@ -8,8 +9,8 @@ struct RemedyTests {
     /// A value for each blank, and for each word that the user fills in.
     private static let samples = [
         "<address>": "ops@example.com", "<command>": "sh", "<commit>": "4f2a91c", "<constraint>": "node.role==worker",
-        "<file>": "shop.kit", "<folder>": "/srv/shop", "<host>": "shop.example.com", "<image>": "shop/web:2",
-        "<label>": "zone=east", "<moment>": "1h", "<name>": "first", "<node>": "n1", "<number>": "2",
+        "<file>": "Ann's shop.kit", "<folder>": "/srv/my shop", "<host>": "shop.example.com", "<image>": "shop/web:2",
+        "<label>": "zone=east", "<moment>": "yesterday", "<name>": "first", "<node>": "n1", "<number>": "2",
         "<role>": "worker", "<service>": "shop_web", "<stack>": "shop", "<token>": "SWMTKN-1-a", "<volume>": "n1/data",
         "BACKUP": "state.backup", "CIDR": "10.9.0.0/16", "COUNT": "200", "DURATION": "24h", "FILE": "shop.kit",
         "FINGERPRINT": "SHA256:abc", "HTTP,HTTPS": "8080,8443", "INVITATION": "SWMINV-1-a", "NAME": "first",
@@ -24,7 +25,9 @@ struct RemedyTests {
     func swarmctlTakesEachAdvisedCommand(_ remedy: Remedy) throws {
         let blanks = remedy.rawValue.split { " =".contains($0) }.filter { $0.hasPrefix("<") }
         let values = try blanks.map { try #require(Self.samples[String($0)]) }
-        let advised: [String] = remedy.words(values).dropFirst().map { Self.samples[$0] ?? $0 }
+        let pasted = try #require(ShellWords.split(remedy.words(values).shellLine))
+        #expect(pasted == remedy.words(values))
+        let advised: [String] = pasted.dropFirst().map { Self.samples[$0] ?? $0 }
         let words = advised + (Self.required[remedy] ?? [])
         let command = try Swarmctl.parseAsRoot(try Swarmctl.placed(words))
         // A group or an unknown word would be answered with help.
@@ -37,5 +40,14 @@ struct RemedyTests {
         #expect(Remedy.useVolume("web") == "`swarmctl volume use web`")
         #expect(Remedy.startEmpty("web") == "`swarmctl volume use web --empty`")
         #expect(Remedy.scale.line("web", 0) == "swarmctl service scale web=0")
+    }
+
+    @Test func onlyValuesThatAShellWouldChangeAreQuoted() {
+        #expect(Remedy.restoreVolume("n1//srv/my app") == "`swarmctl volume restore 'n1//srv/my app'`")
+        #expect(Remedy.createKit.line("Ann's") == #"swarmctl kit create 'Ann'\''s'"#)
+        for word in ["NAME", "a=b", "web@sha256:0a", "node.labels.x==y", "node.id!=a", "HTTP,HTTPS"] {
+            #expect(word.shellWord == word)
+        }
+        for word in ["", "a!b", "$HOME", "shop*", "a;b", "~"] { #expect(word.shellWord == "'\(word)'") }
     }
 }
