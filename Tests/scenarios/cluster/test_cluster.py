@@ -81,7 +81,8 @@ class ClusterFaults(ManagerCase):
         self.bed.control("heal")
         eventually(lambda: self.assertIn("majority", self.config_names(leader)))
         listing = ("config", "ls", "--format={{.ID}} {{.Name}}")
-        self.assertEqual(self.swarmctl(*listing, node=leader).text, self.swarmctl(*listing, node=other).text)
+        # The write that has timed out may still reach the new leader, also between the two lists.
+        self.becomes(lambda: len({self.swarmctl(*listing, node=node).text for node in (leader, other)}), 1)
 
     def test_r29_tasks_of_a_dead_node_are_replaced_elsewhere(self) -> None:
         """Its logs are reported once as unreadable, and those of the other nodes are shown (R34)."""
