@@ -104,37 +104,42 @@ extension Migration {
         return record
     }
 
+    private func inspect(image name: String) async throws -> Docker.Image? {
+        try await here.manager.ifPresent(["images", name, "json"], as: Docker.Image.self)
+    }
+
+    /// - Returns: the ID of this node's copy of the image.
+    private func find(_ image: ComposePlan.Image) async throws -> String? {
+        if let found = try await inspect(image: image.original.Id) { return found.Id }
+        for other in try await here.manager.get(["images", "json"], as: [Docker.ImageSummary].self)
+        where try await inspect(image: other.Id)?.isAlike(image.original) == true { return other.Id }
+        return nil
+    }
+
     /// - Returns: its name, with a digest if a registry has it.
     private func copy(_ image: ComposePlan.Image, on node: String) async throws -> String {
-        func inspect(_ name: String) async throws -> Docker.Image? {
-            try await here.manager.ifPresent(["images", name, "json"], as: Docker.Image.self)
-        }
-        func find() async throws -> String? {
-            if let found = try await inspect(image.original.Id) { return found.Id }
-            for other in try await here.manager.get(["images", "json"], as: [Docker.ImageSummary].self)
-            where try await inspect(other.Id)?.isAlike(image.original) == true { return other.Id }
-            return nil
-        }
         if let pinned = image.pinned {
             do {
-                if try await inspect(pinned) == nil {
+                if try await inspect(image: pinned) == nil {
                     Console.line("Pulling image \(pinned), which runs now")
                     try await copy(ObjectPlan.Image(name: pinned, source: nil, targets: [node]), to: here.manager)
                 }
-                if try await inspect(pinned)?.isAlike(image.original) == true { return pinned }
+                if try await inspect(image: pinned)?.isAlike(image.original) == true { return pinned }
             } catch let failure as CommandFailure where failure.disconnection == nil {
                 Console.error(
                     "NOTE: only this node gets \(image.name), as a copy of Docker's: \(failure.message.prefix { $0 != "\n" })"
                 )
             }
         }
-        if try await find() == nil {
+        if try await find(image) == nil {
             try await copy(
                 ObjectPlan.Image(name: image.name, source: node, targets: [node], id: image.original.Id),
                 to: here.manager)
             Console.line("Copied image \(image.name)")
         }
-        guard let id = try await find() else { throw CommandFailure("image \(image.name) is not here after its copy") }
+        guard let id = try await find(image) else {
+            throw CommandFailure("image \(image.name) is not here after its copy")
+        }
         let (repository, tag) = ImageText.split(image.name)
         try await here.manager.send(
             "POST", ["images", id, "tag"], [("repo", repository), ("tag", tag == "<none>" ? "latest" : tag)])
@@ -209,18 +214,14 @@ extension Migration {
     ///
     /// - Returns: whether they run again.
     func giveBackUnused(_ journal: inout MigrationJournal) async throws -> Bool {
-        let record = journal.record
-        func hasStarted() async throws -> Bool {
-            let services = try await here.manager.stackObjects().services.filter {
-                record.stacks.contains($0.migrationStack)
-            }
-            return try await here.manager.get(["tasks"], as: [Docker.Task].self).contains { task in
+        if journal.phase == .starting {
+            let stacks = journal.record.stacks
+            let services = try await here.manager.stackObjects().services.filter { stacks.contains($0.migrationStack) }
+            let hasStarted = try await here.manager.get(["tasks"], as: [Docker.Task].self).contains { task in
                 services.contains { $0.ID == task.ServiceID }
                     && (task.Status.ContainerStatus?.ContainerID?.isEmpty == false || task.Status.State == "starting")
             }
-        }
-        if journal.phase == .starting {
-            if try await hasStarted() { return false }
+            if hasStarted { return false }
             try await removeHere(&journal)
             try await journal.enter(.stopping, here.manager)
         }
