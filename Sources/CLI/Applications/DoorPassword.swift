@@ -12,7 +12,7 @@ enum DoorPassword {
         func repeated(_ bytes: [UInt8], _ count: Int) -> [UInt8] { Array(repeatElement(bytes, count: count).joined()) }
         let (key, seed) = (Array(password.utf8), Array(salt.utf8))
         let other = digest(key + seed + key)
-        var start = key + seed + other.prefix(key.count)
+        var start = key + seed + Array(other.prefix(key.count))
         for bit in String(key.count, radix: 2).reversed() { start += bit == "1" ? other : key }
         var sum = digest(start)
         let keyPart = Array(digest(repeated(key, key.count)).prefix(key.count))
