@@ -168,12 +168,16 @@ extension Simulation {
         }
     }
 
-    /// `node rm` ends an unprotected volume that no service uses, as `volume rm` does.
+    /// `node rm` ends an unprotected volume that no present service has used, as `volume rm` does. Its first write need
+    /// not have been reported.
     private func noteEndOfUnusedVolumes(on node: Node, _ tables: ClusterTables) {
-        for origin in origins(in: tables.ownVolumes(of: node)) {
+        let users = tables.services.sorted.filter { service in
+            !service.volumeBindings.isEmpty || tables.tasks(of: service.id).contains { $0.nodeID != nil }
+        }
+        for origin in tables.ownVolumes(of: node).compactMap(origin) {
             guard let database = facts.databases[origin], !facts.protected.contains(database),
                 dataChecker.content(of: database)?.origin == origin,
-                !tables.services.sorted.contains(where: { $0.spec.task.database.map(database.hasPrefix) == true })
+                !users.contains(where: { $0.spec.task.database.map(database.hasPrefix) == true })
             else { continue }
             dataChecker.note(.empty, to: database, at: now)
         }

@@ -1121,6 +1121,20 @@ extension VolumeBindingTests {
         #expect(outcome.node.id == nodes[0] && outcome.openTargets == ["/va"])
     }
 
+    @Test(arguments: [(branch, 1), (foreign.after(HandoverID(value: 20)), 0)])
+    mutating func aSlotWithoutABindingFollowsASharersChoiceOfItsData(chosen: VolumeIdentity, node: Int) throws {
+        try report([0: volume(moved), 1: aside(VolumeIdentity(lineage: chosen.lineage))])
+        var export = try world.service("export") { $0.task.container.mounts = mounts("data") }
+        export.volumeBindings = [
+            VolumeBinding(
+                slot: 1, target: "/data", volume: "data", identity: chosen, node: nodes[1],
+                choice: .init(source: "data-aside"))
+        ]
+        try world.apply([.update(.service(export), bySpec: false)])
+        try world.settle(.replicas, .scheduling)
+        #expect(try newest().nodeID == nodes[node])
+    }
+
     @Test mutating func theLastUpgradeAdoptsAVolumeWithoutTouchingItsTask() throws {
         try world.update(db) { Self.protect(&$0, by: .standby) }
         try start(on: volume(first))

@@ -220,8 +220,10 @@ private struct SlotPass {
         func isNear(_ other: VolumeBinding) -> Bool {
             isOpen(other) && data.bindings.allSatisfy { $0.node == other.node }
         }
-        let shared = (service.spec.mode == .replicated(1) && !isOwn ? index.bindings[name] ?? [] : [])
+        // The slot keeps its own volume, unless a user has just chosen another state of that data for a sharer.
+        let shared = (service.spec.mode == .replicated(1) ? index.bindings[name] ?? [] : [])
             .filter { $0.service != service.id }.sorted { $0.service < $1.service }.map(\.binding).filter(isNear)
+            .filter { !isOwn || $0.choice != nil && $0.identity.lineage == found?.identity.lineage }
         let all = (index.protected[name] ?? []).sorted { ($0.meta.version, $0.id) > ($1.meta.version, $1.id) }
         let own = all.filter { $0.service == service.spec.name && $0.binding.slot == task.slot }
         let records = own.isEmpty ? all.filter { rule.isAlone(on: mount, named: name) && isOpen($0.binding) } : own
