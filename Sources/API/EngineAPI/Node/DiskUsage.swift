@@ -27,7 +27,7 @@ extension EngineAPI {
             }
             usage.LayersSize = layers.totalBytes
             if exchange.query.flag("prunable") {
-                let kept = try await Self.askingBriefly { [self] in try await images.survivorsOfPrune() }
+                let kept = try await withCutoff(Self.needsTimeout) { [self] in try await images.survivorsOfPrune() }
                 usage.PrunableImagesSize =
                     layers.totalBytes - LayerUse(stored.filter { kept.contains($0.id) }).totalBytes
             }
@@ -46,18 +46,8 @@ extension EngineAPI {
     }
 
     /// Timeout for the managers to say what they need. A full disk, for which people ask, may have cost them their leader.
-    private static let needsTimeout = Duration.seconds(3)
-
-    /// A cancelled question answers with what this node knows by itself, which `withTimeout` would drop.
-    static func askingBriefly(_ ask: @escaping @Sendable () async throws -> Set<String>) async throws -> Set<String> {
-        let question = Task { try await ask() }
-        let timer = Task {
-            try await Clock.sleep(for: needsTimeout)
-            question.cancel()
-        }
-        defer { timer.cancel() }
-        return try await question.value
-    }
+    /// A cancelled question answers with what this node knows by itself.
+    static let needsTimeout = Duration.seconds(3)
 
     private func containerUsage(of all: [ContainerDetails], for client: RequestTarget) async -> [Docker
         .ContainerSummary]

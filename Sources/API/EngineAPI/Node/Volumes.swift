@@ -3,6 +3,7 @@ public import ClusterModel
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import LinuxSystem
 import Primitives
 
 extension VolumeRecord: ObjectKind {
@@ -163,7 +164,7 @@ extension EngineAPI {
     func prunableVolumes() async throws -> Set<String> {
         let all = try await volumes.list().volumes
         let unused = all.filter { $0.definition.isFolder && $0.users == 0 }
-        return try await Self.askingBriefly { [self] in
+        return try await withCutoff(Self.needsTimeout) { [self] in
             let (free, _) = await unclaimed(unused, among: Set(all.map(\.name)))
             return Set(free.map(\.name))
         }

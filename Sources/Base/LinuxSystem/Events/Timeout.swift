@@ -10,6 +10,19 @@ public func withTimeout<Value: Sendable>(
     }
 }
 
+/// Cancels `work` after `limit`, and returns or throws what it does then, such as a partial result.
+public func withCutoff<Value: Sendable>(
+    _ limit: Duration, _ work: @escaping @Sendable () async throws -> Value
+) async throws -> Value {
+    let task = Task { try await work() }
+    let timer = Task {
+        try await Clock.sleep(for: limit)
+        task.cancel()
+    }
+    defer { timer.cancel() }
+    return try await task.value
+}
+
 /// Runs both, and ends as the one that ends first. The other is cancelled.
 public func withWatchdog<Value: Sendable>(
     _ work: @escaping @Sendable () async throws -> Value, watchdog: @escaping @Sendable () async throws -> Value

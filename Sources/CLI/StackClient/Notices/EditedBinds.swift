@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import LinuxSystem
 import Primitives
 import SwarmClient
 
@@ -64,13 +65,12 @@ struct EditedBinds {
         let requests = tasks.prefix(Self.tasksMax).map { task in
             let path = ["containers", task.ID, "binds"]
             // Unlike `get`, `answer` does not wait for a daemon that restarts.
-            return Task { try await engine.decoded(engine.answer("GET", path), as: [Docker.ChangedBind].self) }
+            return Task {
+                try await withCutoff(Self.timeout) {
+                    try await engine.decoded(engine.answer("GET", path), as: [Docker.ChangedBind].self)
+                }
+            }
         }
-        let timer = Task {
-            try await Task.sleep(for: Self.timeout)
-            for request in requests { request.cancel() }
-        }
-        defer { timer.cancel() }
         var changes: [String: Set<Docker.ChangedBind>] = [:]
         for (task, request) in zip(tasks, requests) {
             changes[task.ServiceID ?? "", default: []].formUnion((try? await request.value) ?? [])

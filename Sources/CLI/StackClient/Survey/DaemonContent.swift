@@ -1,6 +1,7 @@
 import Compose
 import DockerSchema
 import FoundationEssentials
+import LinuxSystem
 import SwarmClient
 
 /// The containers and Compose's volumes of one daemon. A daemon that fails or is late has none.
@@ -35,7 +36,7 @@ struct DaemonContent {
 
     private static func read(_ engine: EngineClient, isDocker: Bool) async -> DaemonContent {
         // Unlike `get`, `answer` does not wait for a daemon that restarts.
-        let reading = Task {
+        let content = try? await withCutoff(isDocker ? timeouts.docker : timeouts.own) {
             let filter = try EngineClient.filters([("label", ComposeLabels.project)])
             async let volumes = engine.decoded(engine.answer("GET", ["volumes"], filter), as: Docker.VolumeList.self)
             let query = [("all", "1")] + (isDocker ? [] : filter)
@@ -45,12 +46,7 @@ struct DaemonContent {
                 .filter { isDocker || $0.Labels["com.docker.swarm.task.id"] == nil }
             return DaemonContent(isDocker: isDocker, containers: containers, volumes: try await volumes.Volumes)
         }
-        let timer = Task {
-            try await Task.sleep(for: isDocker ? timeouts.docker : timeouts.own)
-            reading.cancel()
-        }
-        defer { timer.cancel() }
-        return (try? await reading.value) ?? DaemonContent(isDocker: isDocker)
+        return content ?? DaemonContent(isDocker: isDocker)
     }
 }
 

@@ -66,19 +66,14 @@ struct NotificationSender: NotificationPort {
 
     /// The bytes that arrive before the limit, the timeout or an error.
     private static func start(of body: HTTPClientResponse.Body, limit: Int) async -> [UInt8] {
-        let reader = Task {
+        let start = try? await withCutoff(refusalTimeout) {
             var (bytes, pieces) = ([UInt8](), body.makeAsyncIterator())
             while bytes.count < limit, let piece = try? await pieces.next() {
                 bytes += piece.readableBytesView.prefix(limit - bytes.count)
             }
             return bytes
         }
-        let timer = Task {
-            try? await Clock.sleep(for: refusalTimeout)
-            reader.cancel()
-        }
-        defer { timer.cancel() }
-        return await reader.value
+        return start ?? []
     }
 
     /// The libraries' own descriptions may name the host, which is the secret of some webhooks.

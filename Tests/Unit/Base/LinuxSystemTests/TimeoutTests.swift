@@ -21,4 +21,13 @@ struct TimeoutTests {
         }
         #expect(result == 2)
     }
+
+    @Test func workThatIsCutOffKeepsItsPartialResult() async throws {
+        let result = try await withCutoff(.milliseconds(1)) { () -> [Int] in
+            do { try await Clock.sleep(for: Self.never) } catch { return [1] }
+            return [1, 2]
+        }
+        #expect(result == [1])
+        #expect(try await withCutoff(Self.never) { Task.isCancelled } == false)
+    }
 }
