@@ -129,19 +129,19 @@ public enum PollOutcome: Hashable, Sendable {
 
     private static let kinds: [(cause: SourceCause, summary: String, signs: [String])] = [
         (
-            .serverUntrusted, "the server's key is not the known one (see --known-hosts of `git follow`)",
+            .serverUntrusted, "the server's key is not the known one (see --known-hosts of \(Remedy.followSource))",
             ["host key verification failed"]
         ),
         (
-            .serverUntrusted, "the server's certificate is not trusted (see --ca-file of `git follow`)",
+            .serverUntrusted, "the server's certificate is not trusted (see --ca-file of \(Remedy.followSource))",
             ["certificate verification failed", "ssl certificate problem", "certificate subject name"]
         ),
         (
-            .accessRefused, "the server refuses the deploy key (`git key` prints it)",
+            .accessRefused, "the server refuses the deploy key (\(Remedy.showDeployKey) prints it)",
             ["permission denied (", "is not authorized to read"]
         ),
         (
-            .accessRefused, "the server refuses access (see --token-stdin of `git follow`)",
+            .accessRefused, "the server refuses access (see --token-stdin of \(Remedy.followSource))",
             ["could not read username", "authentication failed", "error: 401", "error: 403"]
         ),
         (

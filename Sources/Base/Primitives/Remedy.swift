@@ -71,6 +71,8 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
     case listVariables = "stack env ls <stack>"
     case removeVariables = "stack env rm --all STACK"
     case migrateCompose = "migrate compose"
+    case followSource = "git follow <stack>"
+    case showDeployKey = "git key <stack>"
     case listSources = "git ls"
     case inspectSource = "git inspect <stack>"
     case pollSource = "git sync <stack>"

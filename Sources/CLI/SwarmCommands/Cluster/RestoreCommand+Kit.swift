@@ -178,7 +178,7 @@ struct KitRestoreOptions: ParsableArguments {
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
         // The wait for a service that lacks its migration takes minutes, and the user may end it.
         for step in plan.Migrations ?? [] where !dryRun {
-            Console.warning(BackupAnswer.withLocalTimes("\(step.Purpose): \(step.Command)"))
+            Console.warning("\(BackupAnswer.withLocalTimes(step.Purpose)): \(BackupText.printable(step.Command))")
         }
     }
 

@@ -168,7 +168,7 @@ extension EngineClient {
 
 extension Docker.StackRestoreReport {
     fileprivate var migrationLines: [String] {
-        Migrations.map { BackupAnswer.withLocalTimes("\($0.Purpose):\n  \($0.Command)") }
+        Migrations.map { "\(BackupAnswer.withLocalTimes($0.Purpose)):\n  \(BackupText.printable($0.Command))" }
     }
 
     fileprivate func outcome(stack: String) -> [String] {

@@ -46,7 +46,7 @@ extension Service {
         return DaemonWarning(
             .listenerOptional,
             "only the command of \(spec.name) changes: if it listens at no port, the update may still complete, and clients "
-                + "cannot reach the service. `service ps` shows that")
+                + "cannot reach the service. \(Remedy.listTasks(spec.name)) shows that")
     }
 
     /// Whether the update changes only the command, and its author has asked for no rollback. It may also turn the

@@ -59,7 +59,8 @@ public enum VolumeMoves {
             for binding in service.volumeBindings where binding.node == from && group.volumes.contains(binding.volume) {
                 if binding.choice == nil { continue }
                 throw refuse(
-                    "`volume use` has chosen other data for \(service.spec.name): wait until its task has started")
+                    "\(Remedy.useVolume) has chosen other data for \(service.spec.name): wait until its task has started"
+                )
             }
         }
         var choice = TargetChoice(tables, now: now)

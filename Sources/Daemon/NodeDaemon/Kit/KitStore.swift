@@ -86,17 +86,18 @@ struct KitStore: Sendable {
         } catch let failure as Failure where failure.code == .unauthenticated {
             throw Failure(
                 .invalidArgument,
-                "the kit's password does not open \(name): use the kit that was made for it last, or give `restore --kit` "
-                    + "the present password with --password-file")
+                "the kit's password does not open \(name): use the kit that was made for it last, or give "
+                    + "\(Remedy.restoreFromKit) the present password with --password-file")
         } catch let failure as Failure where failure.code == .permissionDenied {
             throw Failure(
                 .failedPrecondition,
-                "\(name) refuses the kit's credentials, or has another host key: `restore --kit` takes newer "
+                "\(name) refuses the kit's credentials, or has another host key: \(Remedy.restoreFromKit) takes newer "
                     + "credentials with --env-file, --identity and --known-hosts")
         } catch let failure as Failure where [.notFound, .unavailable, .deadlineExceeded].contains(failure.code) {
             let option = kit.stateRepository == nil ? "--from" : "--state-from"
             throw Failure(
-                failure.code, "\(failure). If it has moved, `restore --kit` takes its new place with \(option)")
+                failure.code, "\(failure). If it has moved, \(Remedy.restoreFromKit) takes its new place with \(option)"
+            )
         }
         throw Failure(.notFound, "\(name) has no state that was saved for this kit: use the kit that was made last")
     }
@@ -107,8 +108,8 @@ struct KitStore: Sendable {
                 let reason = (error as? Failure)?.code == .unauthenticated ? "the kit has another key" : "\(error)"
                 throw Failure(
                     .dataLoss,
-                    "the state \(id.prefix(8)) in \(file.stateRepository.name) cannot be read (`restore --kit` takes "
-                        + "an earlier one with --at): \(reason)")
+                    "the state \(id.prefix(8)) in \(file.stateRepository.name) cannot be read "
+                        + "(\(Remedy.restoreFromKit) takes an earlier one with --at): \(reason)")
             }
         }
     }

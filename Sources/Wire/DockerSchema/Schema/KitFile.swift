@@ -62,7 +62,7 @@ extension KitFile {
         return """
             The recovery kit of the cluster \(Cluster), for \(repository.name).
             It opens all data and secrets\(key). Keep it safe, and away from the cluster's machines.
-            On a new machine, run: swarmctl restore --kit FILE
+            On a new machine, run: \(Remedy.restoreFromKit.line("FILE"))
 
             -----BEGIN SWARM KIT \(Self.version)-----
             \(lines.joined(separator: "\n"))
