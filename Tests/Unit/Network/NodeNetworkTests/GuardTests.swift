@@ -4,7 +4,7 @@ import Testing
 
 @testable import NodeNetwork
 
-/// `Tests/scenarios/test_egress.py` runs the rules.
+/// `Tests/scenarios/apps/test_egress.py` runs the rules.
 @Suite struct GuardTests {
     private func view(_ lists: [String?]) throws -> NetworkView {
         let allocation = NetworkAllocation(
