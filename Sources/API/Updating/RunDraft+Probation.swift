@@ -77,7 +77,7 @@ extension RunDraft {
         let name = service.spec.name
         if probation.steady.contains(name) {
             if let replica = probation.crashingReplica(of: name) {
-                let error = tables.problems(of: service).first { $0.hasPrefix(replica + ":") }?.dropFirst(replica.count)
+                let error = tables.error(of: replica, in: service).map { ": " + $0 }
                 return "\(replica) has crashed \(ProbationLimits.crashes) times on its new image\(error ?? "")"
             }
             let hasCrashed = probation.crashes.contains { $0.hasPrefix(name + ".") }

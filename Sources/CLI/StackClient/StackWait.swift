@@ -53,13 +53,15 @@ struct StackWait {
                 try scope.absorb(look.services, into: &requested, networks: networks)
             }
             let neighbours = scope.neighbours
-            watch.seenProblems = mistakes.seenProblems
+            watch.seenProblems = mistakes.seenProblems(printer, engine)
             let (progress, verdict) = watch.judge(
                 look.facts(requested), neighbours: neighbours, at: .now - start, date: LocalTime.now)
             notes?.show(complete: progress.complete, open: progress.incomplete)
-            if progress.isWorking {
+            if progress.isWorking, verdict == .waiting {
+                // The error will state the problems of the services that have failed.
+                let problems = progress.open.filter { $0.progress.verdict == .working }.flatMap(\.progress.problems)
                 printer.show(
-                    progress.line(progress.incomplete), problems: progress.problems, activity: look.activity(progress),
+                    progress.line(progress.incomplete), problems: problems, activity: look.activity(progress),
                     of: progress.open.map(\.facts))
             }
             if case .failed(let text) = verdict {
@@ -74,8 +76,8 @@ struct StackWait {
             if let lack { throw scope.error(for: lack, open: open.map(\.name)) }
             if case .timedOut(let text) = verdict {
                 var failure = CommandFailure(text, status: .timedOut)
-                let seen = progress.problems.filter { watch.seenProblems.contains($0) }
-                failure.shownCauses = TaskProblems.grouped(seen).map { "; " + $0 }.joined()
+                let seen = progress.problems.filter { watch.seenProblems.contains($0.origin) }
+                failure.shownCauses = seen.grouped.map { "; " + $0 }.joined()
                 throw await error(for: failure, progress, look)
             }
             if verdict == .converged {

@@ -10,11 +10,10 @@ package struct MistakeNotices {
     private var watch = MistakeWatch()
     private let start = ContinuousClock.now
     private var namedFindings: Set<String> = []
+    private var namedProblems: Set<TaskProblem.Origin> = []
     private var namedKills: Set<String?> = []
     /// The ``pattern(of:)`` of each line of logs and remedies that the reader of the command's error has seen.
     private var shownLines: Set<String> = []
-    /// The problems that notices have stated on the screen or in the log that also gets the command's error.
-    private(set) var seenProblems: Set<String> = []
     private let blamesSettings, repeatsLines: Bool
     /// The IDs of the tasks that had not ended when the command began, or at a later look.
     var livingTasks: Set<String> = []
@@ -43,6 +42,11 @@ package struct MistakeNotices {
             }
         }
         return failure
+    }
+
+    /// The problems that stand above the command's error, on the same screen or in the same log.
+    package func seenProblems(_ printer: ProgressPrinter, _ engine: EngineClient) -> Set<TaskProblem.Origin> {
+        repeatsLines || !engine.output.isMerged ? [] : namedProblems.union(printer.loggedProblems)
     }
 
     /// The IDs of the tasks that get a notice if their mistakes last.
@@ -106,12 +110,9 @@ package struct MistakeNotices {
             let log = await engine.excerpt(of: task)
             let lines = (hasShown(log) ? [] : log) + remedies.filter { !namedFindings.contains($0) }
             if isSeen { shownLines.formUnion(lines.map(Self.pattern)) }
-            if isSeen, engine.output.isMerged, let error = task.Status.Err.map(TerminalText.line), !error.isEmpty {
-                let problems = services.first { $0.id == task.ServiceID }?.problems(besides: []) ?? []
-                seenProblems.formUnion(problems.filter { $0.hasSuffix(error) })
-            }
+            namedProblems.insert(notice.problem.origin)
             namedFindings.formUnion(lines)
-            text += [notice.problem] + lines + [serving + "Still waiting, in case it recovers."]
+            text += [notice.problem.description] + lines + [serving + "Still waiting, in case it recovers."]
         }
         text += findings([.limits, .lateStart], of: services.flatMap(\.tasks), among: tasks)
         for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {

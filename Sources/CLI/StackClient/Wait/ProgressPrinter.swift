@@ -9,8 +9,9 @@ package struct ProgressPrinter {
     private let output: CommandOutput
     private var last = ""
     private var printed: Set<String> = []
-    /// The errors of tasks that a line or a notice states, so that further lines in a log omit them.
-    private var statedErrors: Set<String> = []
+    /// The problems that a notice states, or a line in a log has stated. Further lines omit them.
+    private var noticedProblems: Set<TaskProblem.Origin> = []
+    private(set) var loggedProblems: Set<TaskProblem.Origin> = []
 
     package init(isQuiet: Bool, to output: CommandOutput = .standard) {
         (self.isQuiet, self.output) = (isQuiet, output)
@@ -26,8 +27,9 @@ package struct ProgressPrinter {
     ///
     /// - Parameter width: the terminal's usable columns; nil without a terminal. The text is cut before the activity,
     ///   whose end changes.
-    package static func line(_ text: String, problems: [String], activity: TaskActivity?, width: Int?) -> String {
-        guard problems.isEmpty, let activity else { return ([text] + problems.prefix(1)).joined(separator: "; ") }
+    package static func line(_ text: String, problems: [TaskProblem], activity: TaskActivity?, width: Int?) -> String {
+        if let problem = problems.first { return "\(text); \(problem)" }
+        guard let activity else { return text }
         guard let width else { return "\(text); \(activity.steadyLine)" }
         let room = width - activity.line.count - "; ".count
         if text.count <= room { return "\(text); \(activity.line)" }
@@ -35,23 +37,25 @@ package struct ProgressPrinter {
     }
 
     /// Shows the progress of a wait that also prints ``MistakeNotices`` about these services.
-    package mutating func show(_ text: String, problems: [String], activity: TaskActivity?, of services: [ServiceFacts])
-    {
+    package mutating func show(
+        _ text: String, problems: [TaskProblem], activity: TaskActivity?, of services: [ServiceFacts]
+    ) {
         if output.isTerminal || problems.isEmpty { return show(text, problems: problems, activity: activity) }
-        let tasks = services.flatMap(\.tasks).filter { !$0.error.isEmpty }
         let noticed = MistakeNotices.tasksToName(among: services)
         // A wrong listener gets a notice, or else fails the update, whose error states it.
-        statedErrors.formUnion(tasks.filter { noticed.contains($0.id) || $0.cause?.listenerFault != nil }.map(\.error))
-        let news = problems.filter { problem in !statedErrors.contains { problem.hasSuffix($0) } }
-        show(text, problems: news, activity: activity)
-        // The successor of a rejected task repeats its error, after the time of each next attempt.
-        for task in tasks where task.state == .rejected && news.first?.hasSuffix(task.error) == true {
-            statedErrors.insert(task.error)
-            printed.insert(text)
+        for service in services {
+            for task in service.tasks where noticed.contains(task.id) || task.cause?.listenerFault != nil {
+                noticedProblems.insert(service.problem(of: task).origin)
+            }
         }
+        let news = problems.filter { !loggedProblems.contains($0.origin) && !noticedProblems.contains($0.origin) }
+        show(text, problems: news, activity: activity)
+        guard let problem = news.first, !isQuiet else { return }
+        loggedProblems.insert(problem.origin)
+        printed.insert(text)
     }
 
-    package mutating func show(_ text: String, problems: [String], activity: TaskActivity? = nil) {
+    package mutating func show(_ text: String, problems: [TaskProblem], activity: TaskActivity? = nil) {
         let width = output.isTerminal ? (output.width ?? 80) - 1 : nil
         let line = ProgressPrinter.line(text, problems: problems, activity: activity, width: width)
         guard !isQuiet, isNew(line, onTerminal: output.isTerminal) else { return }

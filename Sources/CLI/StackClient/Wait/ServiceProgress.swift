@@ -16,7 +16,7 @@ package struct ServiceProgress {
         set { state.verdict = newValue }
     }
     package var summary: String { state.summary }
-    package var problems: [String] { state.problems }
+    package var problems: [TaskProblem] { state.problems }
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
@@ -84,7 +84,7 @@ package struct ServiceProgress {
         guard !places.isEmpty, places.isSuperset(of: missing.map(ServiceProgress.placeKey)) else { return }
         verdict = .converged
         state.outcome += ", \(places.count) without a node"
-        warning = TaskProblems.grouped(problems).joined(separator: "; ")
+        warning = problems.grouped.joined(separator: "; ")
     }
 
     /// - Parameter leaving: the number of tasks that should stop but have not yet.

@@ -34,19 +34,19 @@ enum ServiceTrouble {
         if let progress, let state = update, service.UpdateStatus?.State != "rollback_completed" {
             update = service.isTestingCanary ? progress.summary : "\(state): \(progress.summary)"
         }
-        let parts = [update, progress?.problems.first].compactMap { $0 }
+        let parts = [update, progress?.problems.first?.description].compactMap { $0 }
         return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
     /// The note of `stack ls`: `shop_db: updating; shop_web: update paused`. Nil if no update is worth a note.
     static func note(onStack services: [Docker.Service]) -> String? {
         if services.contains(where: \.isStopped) { return "stopped" }
-        let updates: [String] = services.compactMap { service in
+        let updates: [TaskProblem] = services.compactMap { service in
             // A job's message may be long.
             guard service.JobStatus == nil, let state = update(of: service) else { return nil }
-            return "\(service.Spec.Name ?? service.ID): \(service.isTestingCanary ? "canary" : state)"
+            return TaskProblem(service.Spec.Name ?? service.ID, service.isTestingCanary ? "canary" : state)
         }
-        return updates.isEmpty ? nil : TaskProblems.grouped(updates.sorted()).joined(separator: "; ")
+        return updates.isEmpty ? nil : updates.sorted { $0.place < $1.place }.grouped.joined(separator: "; ")
     }
 
     private static func update(of service: Docker.Service) -> String? {

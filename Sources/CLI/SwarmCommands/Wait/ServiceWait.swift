@@ -96,8 +96,10 @@ struct ServiceWait {
             watch?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary, caution: poll.service.rollbackCaution))
+            // The error of a failure states its problem.
+            let problems = if case .failed = progress.verdict { [TaskProblem]() } else { progress.problems }
             printer.show(
-                "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first,
+                "\(name): \(progress.summary)", problems: problems, activity: progress.activities.first,
                 of: showsLog ? [facts] : [])
             switch progress.verdict {
             case .failed(let reason):
@@ -130,8 +132,8 @@ struct ServiceWait {
                 clock.now - start >= limit
             {
                 printer.end()
-                let failure = CommandFailure(progress.state.overdue(facts, after: limit), status: .timedOut)
-                throw await explained(failure, by: poll, requested, mistakes)
+                let text = progress.state.overdue(facts, after: limit, seen: mistakes.seenProblems(printer, engine))
+                throw await explained(CommandFailure(text, status: .timedOut), by: poll, requested, mistakes)
             }
             try await Task.sleep(for: CommandLimits.pollInterval(after: clock.now - start))
         }

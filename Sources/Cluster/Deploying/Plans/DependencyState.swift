@@ -43,8 +43,8 @@ enum DependencyState: Hashable {
                 }
             // Older tasks may still be serving.
             let tasks = fresh.count < service.tasks.count ? "new tasks" : "tasks"
-            let parts = ["\(count) of \(goal) \(tasks) \(condition.participle)"] + progress.problems.prefix(1)
-            self = count >= goal ? .met : .waiting(parts.joined(separator: "; "))
+            let problem = progress.problems.first.map { "; \($0)" } ?? ""
+            self = count >= goal ? .met : .waiting("\(count) of \(goal) \(tasks) \(condition.participle)\(problem)")
         }
     }
 }

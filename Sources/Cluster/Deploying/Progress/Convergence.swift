@@ -14,7 +14,7 @@ public struct Convergence: Hashable, Sendable {
     /// For a progress line, such as `3/5 running`.
     public var summary = ""
     /// The errors of tasks that are not running, such as `web.3: no suitable node …`: the newest per slot, sorted.
-    public var problems: [String] = []
+    public var problems: [TaskProblem] = []
     public private(set) var running: [TaskFacts] = []
     /// `3 running`, or `1 running, 2 complete` if completed tasks are not restarted.
     public var outcome = ""
@@ -33,7 +33,7 @@ public struct Convergence: Hashable, Sendable {
     /// Whether a canary serves until a user promotes it. Waits end then.
     public private(set) var awaitsPromotion = false
     /// The error of a running task that listens nowhere, which the managers have accepted.
-    public private(set) var maintenanceWarning: String?
+    public private(set) var maintenanceWarning: TaskProblem?
     /// That error, or the message of a running task that listens elsewhere than its clients are led.
     public private(set) var portWarning: String?
 
@@ -105,7 +105,7 @@ public struct Convergence: Hashable, Sendable {
         }
         .map(service.problem)
         let unused = running.first { $0.knownCause == .portUnused }
-        portWarning = maintenanceWarning ?? unused.map { "\(service.name): \($0.message)" }
+        portWarning = maintenanceWarning?.description ?? unused.map { "\(service.name): \($0.message)" }
     }
 
     /// The error of a task that is not restarted, if no other task may still come up.
@@ -113,7 +113,7 @@ public struct Convergence: Hashable, Sendable {
         let isPending = wanted.contains {
             ![.failed, .rejected, .complete, .running].contains($0.state) || $0.isReady == false
         }
-        return service.restart.condition == .none && !isPending ? problems.first : nil
+        return service.restart.condition == .none && !isPending ? problems.first?.description : nil
     }
 
     // MARK: Updates
@@ -121,11 +121,7 @@ public struct Convergence: Hashable, Sendable {
     private mutating func judgeUpdate(of service: ServiceFacts) {
         guard let update = service.update, let state = update.state, state != .completed else { return }
         let message = Self.causeOfRollback(of: service) ?? Self.withoutState(update.message)
-        // A problem is `web.1: ERROR`, perhaps with the time of the next attempt before the error.
-        let others = problems.prefix(1).filter { problem in
-            let parts = problem.split(separator: "the last one failed: ").last?.split(separator: ": ", maxSplits: 1)
-            return !message.contains(parts?.last ?? problem[...])
-        }
+        let others = problems.prefix(1).filter { !message.contains($0.origin.error) }.map(\.description)
         let reason = ([message] + others).filter { !$0.isEmpty }.joined(separator: "; ")
         switch state {
         case .updating, .rollbackStarted: verdict = .working
@@ -159,7 +155,7 @@ public struct Convergence: Hashable, Sendable {
         if task.knownCause == .portClosed {
             task.error = task.error(or: "the start period ended while \(task.message)")
         }
-        return task.error.isEmpty ? nil : service.problem(of: task)
+        return task.error.isEmpty ? nil : service.problem(of: task).description
     }
 
     private mutating func judgeCanary(of service: ServiceFacts, wanted: [TaskFacts]) {
@@ -188,7 +184,7 @@ public struct Convergence: Hashable, Sendable {
         running = own.filter { $0.state == .running }.sortedByReplica
         summary = "\(completed)/\(goal) complete" + (running.isEmpty ? "" : ", \(running.count) running")
         problems = unfinished.sorted { $0.key < $1.key }.compactMap { place, tasks in
-            tasks.last { !$0.error.isEmpty }.map { "\(place): \($0.error)" }
+            tasks.last { !$0.error.isEmpty }.map { TaskProblem(place, $0.error, of: service.name) }
         }
         outcome = "\(completed) complete"
         verdict = completed >= goal ? .converged : .working
@@ -206,9 +202,9 @@ public struct Convergence: Hashable, Sendable {
         if !expectsRun { completed = 0 }
     }
 
-    /// The text for a wait that has reached its limit.
-    public func overdue(_ service: ServiceFacts, after limit: Duration) -> String {
-        let reasons = TaskProblems.grouped(problems + (service.activity.map { [$0] } ?? []))
+    /// The text for a wait that has reached its limit, without the problems that its reader has seen.
+    public func overdue(_ service: ServiceFacts, after limit: Duration, seen: Set<TaskProblem.Origin> = []) -> String {
+        let reasons = problems.filter { !seen.contains($0.origin) }.grouped + (service.activity.map { [$0] } ?? [])
         return (["\(service.name): not complete after \(limit.inSeconds): \(summary)"] + reasons).joined(
             separator: "; ")
     }

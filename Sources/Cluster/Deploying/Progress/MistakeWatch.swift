@@ -7,8 +7,7 @@ public struct MistakeWatch: Sendable {
     public struct Notice: Hashable, Sendable {
         /// The ID of the task whose log to show.
         public let task: String
-        /// `web.1: task: non-zero exit (1)`
-        public let problem: String
+        public let problem: TaskProblem
         public let isFormerVersionServing: Bool
     }
 

@@ -23,7 +23,7 @@ public struct NewCommandWatch: Sendable {
         }
         for task in service.tasks where task.isCurrent && watched[task.id] != nil {
             if task.knownCause == .nonZeroExit || task.knownCause == .outOfMemory {
-                progress.verdict = .failed(service.problem(of: task))
+                progress.verdict = .failed(service.problem(of: task).description)
                 return
             }
             // A repair that has done its work is not watched again after its restart.
@@ -36,7 +36,7 @@ public struct NewCommandWatch: Sendable {
         for task in progress.running {
             guard let cause = task.cause, cause.awaitsListener else { continue }
             if cause.listenerFault == .loopback, service.newCommand?.hasStartPeriod == false {
-                progress.verdict = .failed(service.problem(of: task))
+                progress.verdict = .failed(service.problem(of: task).description)
                 return
             }
             if cause.subject == TaskCause.nowhere {

@@ -66,7 +66,7 @@ extension StackProgress.Member {
     /// Why the service is not up.
     public var reason: String {
         if case .failed(let text) = progress.verdict { return text }
-        let failure = facts.tasks.last { $0.state == .failed }.map(facts.problem)
-        return progress.problems.first ?? facts.activity ?? failure ?? progress.summary
+        let failure = facts.tasks.last { $0.state == .failed }.map(facts.problem)?.description
+        return progress.problems.first?.description ?? facts.activity ?? failure ?? progress.summary
     }
 }

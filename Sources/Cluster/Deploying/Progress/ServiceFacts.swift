@@ -54,7 +54,7 @@ public struct ServiceFacts: Hashable, Sendable {
     }
 
     /// The newest error of each replica in which none of these tasks runs: `web.3: no suitable node`.
-    public func problems(besides running: [TaskFacts]) -> [String] {
+    public func problems(besides running: [TaskFacts]) -> [TaskProblem] {
         var newest: [String: TaskFacts] = [:]
         for task in tasks where task.isCurrent && !task.error.isEmpty { newest[task.replica] = task }
         if newest.isEmpty { return [] }
@@ -62,8 +62,13 @@ public struct ServiceFacts: Hashable, Sendable {
         return newest.sorted { $0.key < $1.key }.map { problem(of: $0.value) }
     }
 
-    func problem(of task: TaskFacts) -> String {
-        "\(name).\(task.slot.map { String($0) } ?? task.node ?? "?"): \(task.error)"
+    public func problem(of task: TaskFacts) -> TaskProblem {
+        var problem = TaskProblem("\(name).\(task.slot.map { String($0) } ?? task.node ?? "?")", task.error, of: name)
+        guard task.state == .pending else { return problem }
+        // The successor of a rejected task quotes its error, after the time of the next attempt.
+        let rejected = tasks.last { $0.replica == task.replica && $0.state == .rejected && !$0.error.isEmpty }
+        if let rejected, task.error.hasSuffix(rejected.error) { problem.origin = self.problem(of: rejected).origin }
+        return problem
     }
 
     /// Whether the service has not converged, or its tasks keep failing and run only for the moment.

@@ -23,7 +23,7 @@ public struct StackProgress: Sendable {
     public var complete: [String] { services.filter(\.isDone).map(\.name) }
     /// A summary of each service that has not converged: `app_web: 3 running, 1 of 3 updated`.
     public var incomplete: [String] { open.map { "\($0.name): \($0.progress.summary)" } }
-    public var problems: [String] { open.flatMap(\.progress.problems) }
+    public var problems: [TaskProblem] { open.flatMap(\.progress.problems) }
 
     var failures: [String] {
         services.compactMap { service in

@@ -29,8 +29,8 @@ public struct StackWatch: Sendable {
     private let countsAllFailures: Bool
     /// Whether a command has rolled the stack back, so that the former versions are watched for failures.
     public var watchesRollbacks = false
-    /// The problems of tasks that the reader has seen, which the text of a timeout omits.
-    public var seenProblems: Set<String> = []
+    /// The problems that the reader has seen, which the text of a timeout omits.
+    public var seenProblems: Set<TaskProblem.Origin> = []
 
     /// - Parameters:
     ///   - plan: says which services are new, and which are watched strictly: even after their health check has
@@ -104,7 +104,7 @@ public struct StackWatch: Sendable {
             return (progress, .waiting)
         }
         var parts = [progress.incomplete.joined(separator: ", ")] + progress.failures
-        parts += TaskProblems.grouped(progress.problems.filter { !seenProblems.contains($0) })
+        parts += progress.problems.filter { !seenProblems.contains($0.origin) }.grouped
         parts += progress.services.compactMap(\.facts.activity).prefix(1)
         let text = "stack \(stack): not complete after \(limit.inSeconds): \(parts.joined(separator: "; "))"
         return (progress, .timedOut(text))
@@ -131,7 +131,7 @@ public struct StackWatch: Sendable {
             if progress.verdict == .converged, let limit = listenerTimeouts[name],
                 let problem = progress.maintenanceWarning
             {
-                progress.verdict = now < limit ? .working : .failed(problem)
+                progress.verdict = now < limit ? .working : .failed(problem.description)
                 progress.problems.append(problem)
             }
             for task in service.facts.tasks where task.knownCause == .portClosed && !task.state.isTerminal {

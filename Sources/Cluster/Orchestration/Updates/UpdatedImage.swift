@@ -56,8 +56,10 @@ extension ClusterTables {
         if case .failed(let reason) = Convergence(facts(of: service, for: .blank)).verdict { reason } else { nil }
     }
 
-    /// The newest error of each replica, as viewers get them.
-    public func problems(of service: Service) -> [String] { facts(of: service, for: .blank).problems(besides: []) }
+    /// The newest error of a replica such as `web.1`, as viewers get it.
+    public func error(of replica: String, in service: Service) -> String? {
+        facts(of: service, for: .blank).problems(besides: []).first { $0.place == replica }?.error
+    }
 
     /// Whether the service had not crashed for an hour before that time, or since its deployment.
     public func isSteady(_ service: Service, at time: Timestamp) -> Bool {

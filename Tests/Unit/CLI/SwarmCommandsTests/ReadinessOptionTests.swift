@@ -52,7 +52,7 @@ import Testing
         let waiting = ServiceProgress(
             service, tasks: [try task(1, "true"), try task(2, "false")], current: ["t1", "t2"])
         #expect(waiting.verdict == .working && waiting.summary == "1/2 running")
-        #expect(waiting.problems == ["web.2: not ready: refused"])
+        #expect(waiting.problems.map(\.description) == ["web.2: not ready: refused"])
         let done = ServiceProgress(service, tasks: [try task(1, "true"), try task(2, "null")], current: ["t1", "t2"])
         #expect(done.verdict == .converged)
     }

@@ -9,10 +9,9 @@ import Testing
 
 @Suite struct ServiceProgressTests {
     @Test func identicalTaskErrorsAreGrouped() {
-        let many = (1...5).map { "web.\($0): no such image: a" } + ["db.1: full"]
-        #expect(
-            TaskProblems.grouped(many) == ["web.1, web.2, web.3 and 2 more: no such image: a", "db.1: full"])
-        #expect(TaskProblems.grouped([]).isEmpty)
+        let many = (1...5).map { TaskProblem("web.\($0)", "no such image: a") } + [TaskProblem("db.1", "full")]
+        #expect(many.grouped == ["web.1, web.2, web.3 and 2 more: no such image: a", "db.1: full"])
+        #expect([TaskProblem]().grouped.isEmpty)
     }
 
     private func service(_ mode: String = #"{"Replicated":{"Replicas":2}}"#, update: String? = nil) throws
@@ -80,7 +79,7 @@ import Testing
         ]
         let progress = ServiceProgress(try service(), tasks: tasks, current: ["a", "b", "c", "d"])
         #expect(progress.verdict == .working)
-        #expect(progress.problems == ["web.2: no such image"])
+        #expect(progress.problems.map(\.description) == ["web.2: no such image"])
     }
 
     /// The message is `ContainerPlan`'s. Other rejections may resolve with the next attempt.
@@ -284,7 +283,7 @@ import Testing
         #expect(before.verdict == .working && before.summary == "0/2 complete")
         let half = try job([(0, "complete", 7), (1, "failed", 7), (1, "running", 7)])
         #expect(half.verdict == .working && half.summary == "1/2 complete, 1 running")
-        #expect(half.problems == ["job.1: why"])
+        #expect(half.problems.map(\.description) == ["job.1: why"])
         let done = try job([(0, "complete", 7), (1, "failed", 7), (1, "complete", 7)])
         #expect(done.verdict == .converged && done.state.outcome == "2 complete" && done.problems.isEmpty)
         let failed = try job([(0, "failed", 7)], update: ("paused", "the job has failed for good"))

@@ -1,3 +1,4 @@
+import Deploying
 import DockerSchema
 import Primitives
 import Testing
@@ -37,7 +38,7 @@ import Testing
     }
 
     @Test func aProgressLineKeepsTheAmountsOnlyOnATerminal() {
-        func line(width: Int?, problems: [String] = []) -> String {
+        func line(width: Int?, problems: [TaskProblem] = []) -> String {
             ProgressPrinter.line(
                 "web: 0/3 running", problems: problems, activity: TaskActivity(place: "web.3", text: pull), width: width
             )
@@ -46,6 +47,6 @@ import Testing
         #expect(line(width: 60) == "web: 0/3 …; web.3: \(pull)")
         #expect(line(width: 50) == "web.3: \(pull)")
         #expect(line(width: nil) == "web: 0/3 running; web.3: pulling web:2 from node n1")
-        #expect(line(width: 79, problems: ["web.1: full"]) == "web: 0/3 running; web.1: full")
+        #expect(line(width: 79, problems: [TaskProblem("web.1", "full")]) == "web: 0/3 running; web.1: full")
     }
 }

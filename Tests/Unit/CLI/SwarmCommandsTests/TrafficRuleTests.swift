@@ -94,7 +94,7 @@ import Testing
         all[1].Status.State = "pending"
         all[1].Status.Err = "no suitable node"
         #expect(progress().verdict == .working && progress().summary == "1/2 running beside the canary")
-        #expect(progress().problems == ["web.2: no suitable node"])
+        #expect(progress().problems.map(\.description) == ["web.2: no suitable node"])
     }
 
     @Test func aSleepingServiceLacksNoTasks() throws {

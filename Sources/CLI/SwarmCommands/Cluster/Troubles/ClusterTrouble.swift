@@ -82,7 +82,7 @@ extension ClusterTrouble {
         var progress = ServiceProgress(service, tasks: inside.tasks, current: inside.current)
         progress.waitForReplicas(of: service, tasks: inside.tasks)
         guard service.isPaused || progress.verdict != .converged else { return nil }
-        reasons += progress.problems.prefix(CommandLimits.troubleReasons)
+        reasons += progress.problems.prefix(CommandLimits.troubleReasons).map(\.description)
         if reasons.isEmpty {
             if isUpdating { return nil }
             (reasons, isFailure) = ([counts], false)
