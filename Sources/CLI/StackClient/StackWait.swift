@@ -59,13 +59,13 @@ struct StackWait {
             notes?.show(complete: progress.complete, open: progress.incomplete)
             if progress.isWorking, verdict == .waiting {
                 // The error will state the problems of the services that have failed.
-                let problems = progress.open.filter { $0.progress.verdict == .working }.flatMap(\.progress.problems)
+                let problems = progress.working.flatMap(\.progress.problems)
                 printer.show(
                     progress.line(progress.incomplete), problems: problems, activity: look.activity(progress),
                     of: progress.open.map(\.facts))
             }
             if case .failed(let text) = verdict {
-                throw await error(for: CommandFailure(text, status: .notReached), progress, look)
+                throw await error(for: CommandFailure(text, status: .notReached), progress, look, watch)
             }
             let (open, own) = (progress.open, progress.open.filter { !neighbours.contains($0.name) })
             let judged = (own.isEmpty ? open : own).map(\.facts.id)
@@ -75,10 +75,7 @@ struct StackWait {
             }
             if let lack { throw scope.error(for: lack, open: open.map(\.name)) }
             if case .timedOut(let text) = verdict {
-                var failure = CommandFailure(text, status: .timedOut)
-                let seen = progress.problems.filter { watch.seenProblems.contains($0.origin) }
-                failure.shownCauses = seen.grouped.map { "; " + $0 }.joined()
-                throw await error(for: failure, progress, look)
+                throw await error(for: CommandFailure(text, status: .timedOut), progress, look, watch)
             }
             if verdict == .converged {
                 printer.end()
@@ -96,38 +93,25 @@ struct StackWait {
         }
     }
 
-    private func error(for failure: CommandFailure, _ progress: StackProgress, _ look: StackSnapshot) async -> any Error
-    {
+    private func error(
+        for failure: CommandFailure, _ progress: StackProgress, _ look: StackSnapshot, _ watch: StackWatch
+    ) async -> any Error {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
         var failure = await mistakes.explained(failure, by: culprits, engine)
+        failure.note(progress.obstacles, shown: watch.seenProblems)
         let tasks = progress.open.flatMap(\.facts.tasks).filter(\.isCurrent)
         failure.isStuck = !tasks.isEmpty && tasks.allSatisfy(\.isStuck)
-        let unplaced = progress.open.filter { !$0.facts.tasks.contains { $0.isCurrent && $0.node?.isEmpty == false } }
-        for service in look.services where unplaced.contains(where: { $0.facts.id == service.ID }) {
-            if let remedy = await remedy(forConstraintsOf: service.Spec) { failure.message += "\n" + remedy }
+        for service in look.services {
+            guard let facts = progress.open.first(where: { $0.facts.id == service.ID })?.facts else { continue }
+            if let remedy = await engine.remedy(forConstraintsOf: service.Spec, facts) {
+                failure.message += "\n" + remedy
+            }
         }
         if let detachOptions, progress.open.contains(where: \.facts.crashesInFirstVersion) {
             failure.message +=
                 "\nIf it needs a later step, such as creating its schema, use x-pre-deploy or deploy with \(detachOptions)."
         }
         return scope.error(for: failure, open: progress.open.map(\.name))
-    }
-
-    /// Nil unless a trial with new tasks finds that only the constraints keep them off the nodes.
-    private func remedy(forConstraintsOf spec: Docker.ServiceSpec) async -> String? {
-        guard var task = spec.TaskTemplate, let constraints = task.Placement?.Constraints, !constraints.isEmpty
-        else { return nil }
-        var renewed = spec
-        task.ForceUpdate = (task.ForceUpdate ?? 0) &+ 1
-        renewed.TaskTemplate = task
-        let trial = Docker.PlacementTrial(Services: [renewed], Removed: [])
-        let outcomes: [Docker.TrialOutcome]? = try? await engine.post(["services", "placement"], [], trial)
-        guard outcomes?.first?.Obstacles.map(\.Filter) == ["constraints"] else { return nil }
-        let asksForLabel = constraints.contains {
-            if case .nodeLabel? = (try? Constraint(parsing: $0))?.key { true } else { false }
-        }
-        return "\(spec.Name ?? "") needs a node with \(constraints.joined(separator: " and ")). Correct its constraints"
-            + (asksForLabel ? ", or label a node with `swarmctl node update --label-add`." : ", or add such a node.")
     }
 
     /// Prints where the tasks run, and which have completed.

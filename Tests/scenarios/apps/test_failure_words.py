@@ -1,9 +1,10 @@
 """A failed deployment is explained briefly, with each cause and remedy once, and only the remedies that fit."""
 
+import re
 import subprocess
 from typing import Any
 
-from harness import IMAGE, LabCase, Result
+from harness import IMAGE, LabCase, Result, slow
 
 WORDS = 120
 CRASH = "echo it cannot start; exit 1"
@@ -17,7 +18,7 @@ def service(script: str, **more: Any) -> dict[str, Any]:
 
 
 class FailureWords(LabCase):
-    at_once, budget_seconds = 2, 40
+    at_once, budget_seconds = 2, 70
 
     def assert_says_once(self, cause: str, status: int, result: Result) -> None:
         self.assertEqual((result.status, result.stdout.count(cause)), (status, 1), result.stdout)
@@ -39,6 +40,40 @@ class FailureWords(LabCase):
         self.assert_says_once("no suitable node", 3, unplaced)
         missing = self.swarmctl(*update, "--constraint-rm=node.labels.zone==east", "--entrypoint=lost", **IN_ONE_LOG)
         self.assert_says_once("executable file not found", 2, missing)
+
+    def test_the_advice_on_a_constraint_works(self) -> None:
+        create = ("service", "create", "--timeout=2s", f"--name={self.name}", "--constraint=node.labels.rack==7")
+        self.addCleanup(self.swarmctl, "service", "rm", self.name)
+        result = self.swarmctl(*create, "--stop-signal=KILL", IMAGE, "sleep", "1d", must_succeed=False)
+        advice = re.findall("`swarmctl (node update .*) NODE`", result.stderr)
+        self.assertEqual(len(advice), 1, result.stderr)
+        self.swarmctl(*advice[0].split(), self.swarmctl("node", "ls", "-q").stdout.split()[0])
+        self.swarmctl("service", "scale", "--timeout=20s", f"{self.name}=1")
+
+    def test_a_failed_service_hides_no_other_cause(self) -> None:
+        nowhere = service("sleep 1d", deploy={"placement": {"constraints": ["node.labels.zone==west"]}})
+        file = {"services": {"a": service("", entrypoint="lost"), "b": nowhere}}
+        result = self.deploy(file, "--timeout=60s", must_succeed=False)
+        self.assertEqual(result.status, 2, result.stderr)
+        self.assertRegex(result.stderr, "executable file not found.*not complete yet.*no suitable node")
+
+    def test_a_log_has_the_cause_of_a_late_dependency_once(self) -> None:
+        db = service("exit 7", healthcheck={"test": "false", "interval": "1s"})
+        web = service("sleep 1d", depends_on={"db": {"condition": "service_healthy"}})
+        file = {"services": {"db": db, "web": web}}
+        self.assert_says_once("non-zero exit", 3, self.deploy(file, "--timeout=10s", **IN_ONE_LOG))
+        self.fails_with("non-zero exit", self.deploy, file, "--timeout=4s")
+
+    @slow
+    def test_a_timeout_names_the_port_of_a_running_task(self) -> None:
+        def file(port: int) -> dict[str, Any]:
+            return {"services": {"web": service(f"httpd -f -p {port}", ports=["9417:80"])}}
+
+        self.deploy(file(80))
+        result = self.deploy(file(3000), "--timeout=15s", must_succeed=False)
+        self.assertEqual(result.status, 3, result.stderr)
+        self.assertIn("port 3000", result.stderr)
+        self.fails_with("port 3000", self.swarmctl, "stack", "wait", "--timeout=2s", self.name)
 
     def test_two_services_that_crash_alike(self) -> None:
         self.deploy({"services": {"a": service("sleep 1d"), "b": service("sleep 1d")}})

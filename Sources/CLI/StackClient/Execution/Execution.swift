@@ -70,12 +70,12 @@ struct Execution {
     ///
     /// - Throws: ``CommandFailure`` if another command has changed a service that was deployed before.
     mutating func directive(
-        at now: Duration,
+        at now: Duration, shown: Set<TaskProblem.Origin> = [],
         standing: @escaping (PlannedService, Bool) -> Observation.Standing = { _, _ in .due(isAsleep: false) }
     ) async throws -> DeploymentMachine.Directive {
         while true {
             var seen = Observation(now: now, standing: standing)
-            (seen.date, seen.isStopped) = (LocalTime.now, isStopped)
+            (seen.date, seen.isStopped, seen.shownProblems) = (LocalTime.now, isStopped, shown)
             seen.image = { [objects] in objects.service(named: $0)?.Spec.TaskTemplate?.ContainerSpec?.Image }
             if let look { seen.facts = { [requested = journal.requested] in look.facts(ofService: $0, requested) } }
             if let writer { seen.formerWriter = { writer } }

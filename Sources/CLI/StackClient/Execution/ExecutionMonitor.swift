@@ -95,11 +95,14 @@ struct ExecutionMonitor {
             guard let look = run.look else { return }
             let requested = run.journal.requested
             let stack = StackProgress(look.facts(requested))
-            printer.show(stack.line(lines, of: plan.services.count), problems: [], activity: look.activity(stack))
-            await mistakes.show(stack.open.map(\.facts), tasks: look.tasks, printer, engine)
             let deployed = Set(run.machine.events.filter { [.kept, .written].contains($0.kind) }.map(\.subject))
             let left = run.machine.plan.services.filter { $0.action != .remove && !deployed.contains($0.name) }
             let names = Set(left.flatMap(\.dependencies).map(\.service))
+            printer.show(
+                stack.line(lines, of: plan.services.count),
+                problems: stack.open.filter { names.contains($0.name) }.flatMap(\.progress.problems),
+                activity: look.activity(stack), of: stack.open.map(\.facts))
+            await mistakes.show(stack.open.map(\.facts), tasks: look.tasks, printer, engine)
             let awaited = look.services.filter { names.contains($0.Spec.Name ?? "") && requested[$0.ID] != nil }
             let lack = await data.failure(among: awaited.flatMap { look.tasks(of: $0).all }, engine)
             guard var failure = lack ?? binds.failure(in: look, among: awaited.map(\.ID)) else { return }
@@ -114,11 +117,14 @@ struct ExecutionMonitor {
         let cause = event.failureCause ?? .other
         var failure = CommandFailure(event.detail, status: cause.status)
         failure.isOvertaken = cause == .superseded
+        let shown = mistakes.seenProblems(printer, engine)
+        var omitted: Set<TaskProblem.Origin> = []
         do {
-            if case .record(let own) = try await run.directive(at: event.time), own.kind == event.kind,
+            if case .record(let own) = try await run.directive(at: event.time, shown: shown), own.kind == event.kind,
                 own.subject == event.subject, own.cause == event.cause, event.kind != .failed
             {
                 failure.message = own.detail
+                if cause == .timedOut { omitted = shown }
             }
         } catch let other as CommandFailure where other.isOvertaken {
             // It names the fields that another command has changed.
@@ -135,8 +141,9 @@ struct ExecutionMonitor {
         guard event.kind == .dependencyFailed, let look else { return failure }
         let requested = run.journal.requested
         let names = Set(step.dependencies.map(\.service))
-        let open = StackProgress(look.facts(requested)).open.filter { names.contains($0.name) }.map(\.facts.id)
-        return await mistakes.explained(failure, by: look.culprits(among: open, requested), engine)
+        let open = StackProgress(look.facts(requested)).open.filter { names.contains($0.name) }
+        failure.note(open.flatMap(\.progress.problems), shown: omitted)
+        return await mistakes.explained(failure, by: look.culprits(among: open.map(\.facts.id), requested), engine)
     }
 
     /// Appends the log of a failed hook, and removes its job.

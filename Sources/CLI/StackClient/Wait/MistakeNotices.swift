@@ -36,8 +36,10 @@ package struct MistakeNotices {
             let log = await engine.excerpt(of: culprit.task)
             let remedies = culprit.task.remedies(
                 blamesSettings: blamesSettings, upgradesDatabase: culprit.upgradesDatabase)
-            for part in [log, remedies.filter { offered.insert($0).inserted }] {
-                let text = part.map { "\n" + $0 }.joined()
+            // Without its own lines, a remedy would seem to be about those of another task.
+            let subject = culprits.count > 1 && hasShown(log) ? "\(culprit.task.place): " : ""
+            for (part, start) in [(log, ""), (remedies.filter { offered.insert($0).inserted }, subject)] {
+                let text = part.map { "\n" + start + $0 }.joined()
                 if hasShown(part) { failure.shownText += text } else { failure.message += text }
             }
         }
@@ -112,7 +114,9 @@ package struct MistakeNotices {
             if isSeen { shownLines.formUnion(lines.map(Self.pattern)) }
             namedProblems.insert(notice.problem.origin)
             namedFindings.formUnion(lines)
-            text += [notice.problem.description] + lines + [serving + "Still waiting, in case it recovers."]
+            text += [notice.problem.description] + lines
+            let outlook = serving + "Still waiting, in case it recovers."
+            if namedFindings.insert(outlook).inserted { text.append(outlook) }
         }
         text += findings([.limits, .lateStart], of: services.flatMap(\.tasks), among: tasks)
         for service in watch.outages(among: services, includesSilent: !printer.isQuiet, at: .now - start) {
@@ -127,5 +131,12 @@ package struct MistakeNotices {
         for line in text {
             if printer.isQuiet { engine.output.error(line) } else { engine.output.line(line) }
         }
+    }
+}
+
+extension CommandFailure {
+    /// Keeps the problems that the message omits for a reader who has not seen the progress.
+    mutating func note(_ problems: [TaskProblem], shown: Set<TaskProblem.Origin>) {
+        shownCauses = problems.filter { shown.contains($0.origin) }.grouped.map { "; " + $0 }.joined()
     }
 }

@@ -152,6 +152,9 @@ struct ServiceWait {
         if showsLog, let culprit = Culprit(of: poll.service, tasks: poll.tasks, current: poll.current, since: version) {
             failure = await mistakes.explained(failure, by: [culprit], engine)
         }
+        if let remedy = await engine.remedy(forConstraintsOf: poll.service.Spec, poll.progress.facts) {
+            failure.message += "\n" + remedy
+        }
         // Only commands that replace a version have notes.
         guard notes != nil else { return failure }
         return await engine.withWayBack(failure, ofService: poll.service.ID, requested)

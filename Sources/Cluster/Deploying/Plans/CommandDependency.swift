@@ -16,7 +16,8 @@ public enum CommandDependency: Hashable, Sendable {
     ) {
         switch isOwner ? DependencyState(condition, ofOwner: service) : DependencyState(condition, of: service) {
         case .failed(let reason): self = .failed("\(service.name) \(condition.denial): \(reason)")
-        case .waiting(let text): self = .waiting("\(service.name) \(condition.infinitive): \(text)")
+        case .waiting(let text, let problem):
+            self = .waiting("\(service.name) \(condition.infinitive): \(text)" + (problem.map { "; \($0)" } ?? ""))
         case .met:
             self = .met
             guard condition != .completed, !isOwner,

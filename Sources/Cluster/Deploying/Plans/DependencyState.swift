@@ -4,7 +4,7 @@ import ClusterModel
 enum DependencyState: Hashable {
     case met
     /// The progress, such as `0 of 2 tasks are healthy` (`new tasks` during an update), and the first problem.
-    case waiting(String)
+    case waiting(String, TaskProblem? = nil)
     /// The condition can no longer be met.
     case failed(String)
 
@@ -43,8 +43,8 @@ enum DependencyState: Hashable {
                 }
             // Older tasks may still be serving.
             let tasks = fresh.count < service.tasks.count ? "new tasks" : "tasks"
-            let problem = progress.problems.first.map { "; \($0)" } ?? ""
-            self = count >= goal ? .met : .waiting("\(count) of \(goal) \(tasks) \(condition.participle)\(problem)")
+            let text = "\(count) of \(goal) \(tasks) \(condition.participle)"
+            self = count >= goal ? .met : .waiting(text, progress.problems.first)
         }
     }
 }

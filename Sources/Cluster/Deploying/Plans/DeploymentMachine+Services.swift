@@ -50,9 +50,10 @@ extension DeploymentMachine {
             case .failed(let reason):
                 return unmet(dependency, of: service, .tasksFailed, "\(denial): \(reason)", at: seen.now)
             case .waiting where isMutant("CONDITION_IGNORED"): continue
-            case .waiting(let text):
+            case .waiting(let text, let problem):
                 if let limit = limit(of: dependency, other), waited >= limit {
-                    let reason = "\(denial): after \(limit.inSeconds) \(text)"
+                    let cause = problem.flatMap { seen.shownProblems.contains($0.origin) ? nil : "; \($0)" } ?? ""
+                    let reason = "\(denial): after \(limit.inSeconds) \(text)\(cause)"
                     return unmet(dependency, of: service, .timedOut, reason, at: seen.now)
                 }
                 // The others are still checked, because one may have failed.

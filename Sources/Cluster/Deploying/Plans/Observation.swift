@@ -31,6 +31,8 @@ public struct Observation {
     public var image: (String) -> String? = { _ in nil }
     /// The names of the services that the deployment wrote, and that another command has changed since.
     public var replaced: () -> [String] = { [] }
+    /// The problems that the reader has seen, which the text of a timeout omits.
+    public var shownProblems: Set<TaskProblem.Origin> = []
     /// Nil until the machine has asked for ``DeploymentMachine/Directive/observeWriters``.
     public var formerWriter: (() -> OutgoingWriter?)?
 

@@ -15,6 +15,10 @@ public struct Convergence: Hashable, Sendable {
     public var summary = ""
     /// The errors of tasks that are not running, such as `web.3: no suitable node …`: the newest per slot, sorted.
     public var problems: [TaskProblem] = []
+    /// The errors of running tasks that have not opened the ports of their predecessors.
+    private var closedPorts: [TaskProblem] = []
+    /// All that explains a timeout.
+    var obstacles: [TaskProblem] { problems + closedPorts.filter { !problems.contains($0) } }
     public private(set) var running: [TaskFacts] = []
     /// `3 running`, or `1 running, 2 complete` if completed tasks are not restarted.
     public var outcome = ""
@@ -82,6 +86,7 @@ public struct Convergence: Hashable, Sendable {
             places = Set(wanted.map(\.replica)).count
         }
         problems = service.problems(besides: running)
+        closedPorts = running.filter { $0.knownCause == .portClosed && !$0.error.isEmpty }.map(service.problem)
         let isOnce = service.restart.condition != .any
         // A completed task keeps its desired state, because nothing replaces it.
         let ended = service.tasks.count { $0.isCurrent && $0.state == .complete }
@@ -204,7 +209,7 @@ public struct Convergence: Hashable, Sendable {
 
     /// The text for a wait that has reached its limit, without the problems that its reader has seen.
     public func overdue(_ service: ServiceFacts, after limit: Duration, seen: Set<TaskProblem.Origin> = []) -> String {
-        let reasons = problems.filter { !seen.contains($0.origin) }.grouped + (service.activity.map { [$0] } ?? [])
+        let reasons = obstacles.filter { !seen.contains($0.origin) }.grouped + (service.activity.map { [$0] } ?? [])
         return (["\(service.name): not complete after \(limit.inSeconds): \(summary)"] + reasons).joined(
             separator: "; ")
     }

@@ -19,11 +19,13 @@ public struct StackProgress: Sendable {
 
     /// The services that have not converged.
     public var open: [Member] { services.filter { !$0.isDone } }
-    public var isWorking: Bool { services.contains { $0.progress.verdict == .working } }
+    public var isWorking: Bool { !working.isEmpty }
     public var complete: [String] { services.filter(\.isDone).map(\.name) }
     /// A summary of each service that has not converged: `app_web: 3 running, 1 of 3 updated`.
     public var incomplete: [String] { open.map { "\($0.name): \($0.progress.summary)" } }
-    public var problems: [TaskProblem] { open.flatMap(\.progress.problems) }
+    /// What holds up the services that have not failed. The verdict of a failed one states its cause.
+    public var obstacles: [TaskProblem] { working.flatMap(\.progress.obstacles) }
+    public var working: [Member] { services.filter { $0.progress.verdict == .working } }
 
     var failures: [String] {
         services.compactMap { service in

@@ -29,7 +29,7 @@ public struct StackWatch: Sendable {
     private let countsAllFailures: Bool
     /// Whether a command has rolled the stack back, so that the former versions are watched for failures.
     public var watchesRollbacks = false
-    /// The problems that the reader has seen, which the text of a timeout omits.
+    /// The problems that the reader has seen, which the text of a verdict omits.
     public var seenProblems: Set<TaskProblem.Origin> = []
 
     /// - Parameters:
@@ -85,10 +85,11 @@ public struct StackWatch: Sendable {
         let own = open.filter { !neighbours.contains($0.name) }
         let hasFailed = (own.isEmpty ? open : own).contains { $0.progress.verdict != .working }
         failedSince = hasFailed ? failedSince ?? now : nil
+        let obstacles = progress.obstacles.filter { !seenProblems.contains($0.origin) }.grouped
         // The other services may wait for the failed one, and never converge.
         if let failedSince, !progress.isWorking || now - failedSince >= WaitLimits.othersAfterFailure {
-            let working = open.filter { $0.progress.verdict == .working }.map(\.name)
-            let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")]
+            let working = progress.working.map(\.name)
+            let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")] + obstacles
             return (progress, .failed((progress.failures + rest).joined(separator: "; ")))
         }
         // The watch of first starts counts as settling.
@@ -103,8 +104,7 @@ public struct StackWatch: Sendable {
         guard let limit = timeout.map({ max($0 + canaryTime, watchStart) + watchTime }), now >= limit else {
             return (progress, .waiting)
         }
-        var parts = [progress.incomplete.joined(separator: ", ")] + progress.failures
-        parts += progress.problems.filter { !seenProblems.contains($0.origin) }.grouped
+        var parts = [progress.incomplete.joined(separator: ", ")] + progress.failures + obstacles
         parts += progress.services.compactMap(\.facts.activity).prefix(1)
         let text = "stack \(stack): not complete after \(limit.inSeconds): \(parts.joined(separator: "; "))"
         return (progress, .timedOut(text))

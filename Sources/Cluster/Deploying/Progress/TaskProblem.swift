@@ -18,13 +18,13 @@ public struct TaskProblem: Hashable, Sendable, CustomStringConvertible {
 extension [TaskProblem] {
     /// One text for each error: `web.1, web.2, web.3 and 7 more: no such image`.
     public var grouped: [String] {
-        let places = Dictionary(grouping: self, by: \.error).mapValues { $0.map(\.place) }
+        let places = Dictionary(grouping: self, by: \.origin.error).mapValues { $0.map(\.place) }
         var errors: Set<String> = []
-        return map(\.error).filter { errors.insert($0).inserted }.map { error in
-            let all = places[error] ?? []
+        return filter { errors.insert($0.origin.error).inserted }.map { first in
+            let all = places[first.origin.error] ?? []
             let more = all.count - WaitLimits.namedTasks
             let named = all.prefix(WaitLimits.namedTasks).joined(separator: ", ")
-            return named + (more > 0 ? " and \(more) more" : "") + ": " + error
+            return named + (more > 0 ? " and \(more) more" : "") + ": " + first.error
         }
     }
 }
