@@ -17,7 +17,7 @@ public struct Convergence: Hashable, Sendable {
     public var problems: [TaskProblem] = []
     /// The errors of running tasks that have not opened the ports of their predecessors.
     private var closedPorts: [TaskProblem] = []
-    /// All that explains a timeout.
+    /// The problems and the closed ports, which together explain a timeout.
     var obstacles: [TaskProblem] { problems + closedPorts.filter { !problems.contains($0) } }
     public private(set) var running: [TaskFacts] = []
     /// `3 running`, or `1 running, 2 complete` if completed tasks are not restarted.

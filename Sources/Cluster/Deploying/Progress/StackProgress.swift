@@ -23,7 +23,7 @@ public struct StackProgress: Sendable {
     public var complete: [String] { services.filter(\.isDone).map(\.name) }
     /// A summary of each service that has not converged: `app_web: 3 running, 1 of 3 updated`.
     public var incomplete: [String] { open.map { "\($0.name): \($0.progress.summary)" } }
-    /// What holds up the services that have not failed. The verdict of a failed one states its cause.
+    /// The problems of the services that have not failed. The verdict of a failed one states its cause.
     public var obstacles: [TaskProblem] { working.flatMap(\.progress.obstacles) }
     public var working: [Member] { services.filter { $0.progress.verdict == .working } }
 
