@@ -81,10 +81,13 @@ public final class NodeVolumes: Sendable {
     /// - Returns: false if it is missing, or its record is unreadable.
     @discardableResult
     func register(_ name: String) -> Bool {
-        guard let volume = try? folders.find(name) else { return false }
-        catalog.add(volume, copy: copy(name))
-        if folders.isLocked(name) { catalog.setLocked(true, name) }
-        return true
+        // A volume that is being kept aside has its new name before it loses the markers of a copy or a lock.
+        identities.excludingRenames {
+            guard let volume = try? folders.find(name) else { return false }
+            catalog.add(volume, copy: copy(name))
+            if folders.isLocked(name) { catalog.setLocked(true, name) }
+            return true
+        }
     }
 
     private func copy(_ name: String) -> VolumeCopy? {

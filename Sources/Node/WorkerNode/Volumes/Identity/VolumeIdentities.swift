@@ -233,6 +233,9 @@ final class VolumeIdentities: Sendable {
         try entries.withLock { _ throws(Failure) in try body() }
     }
 
+    /// Runs `body` before or after each ``renaming(_:)``. It must not ask for an identity.
+    func excludingRenames<Value: Sendable>(_ body: () -> Value) -> Value { entries.withLock { _ in body() } }
+
     private func file(_ name: String) -> String { "\(folders.path)/\(name)/\(IdentityMarker.fileName)" }
 
     /// Changes whenever the marker or the volume's record is replaced.
