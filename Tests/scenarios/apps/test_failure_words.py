@@ -41,8 +41,9 @@ class FailureWords(LabCase):
         missing = self.swarmctl(*update, "--constraint-rm=node.labels.zone==east", "--entrypoint=lost", **IN_ONE_LOG)
         self.assert_says_once("executable file not found", 2, missing)
 
-    def test_the_advice_on_a_constraint_works(self) -> None:
-        create = ("service", "create", "--timeout=2s", f"--name={self.name}", "--constraint=node.labels.rack==7")
+    def test_the_advice_on_constraints_works(self) -> None:
+        constraints = ("--constraint=node.labels.rack==7", "--constraint=node.labels.disk==ssd")
+        create = ("service", "create", "--timeout=2s", f"--name={self.name}", *constraints)
         self.addCleanup(self.swarmctl, "service", "rm", self.name)
         result = self.swarmctl(*create, "--stop-signal=KILL", IMAGE, "sleep", "1d", must_succeed=False)
         advice = re.findall("`swarmctl (node update .*) NODE`", result.stderr)

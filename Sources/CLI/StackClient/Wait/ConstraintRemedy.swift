@@ -18,7 +18,8 @@ extension EngineClient {
         let outcomes: [Docker.TrialOutcome]? = try? await post(["services", "placement"], [], trial)
         guard outcomes?.first?.Obstacles.map(\.Filter) == ["constraints"] else { return nil }
         let labels: [String] = constraints.compactMap { try? Constraint(parsing: $0) }.compactMap(\.wantedLabel)
-        let other = labels.first.map { "label a node with \(Remedy.labelNode($0, "NODE"))" } ?? "add such a node"
+        let command = Remedy.updateNode.words() + labels.flatMap { ["--label-add", $0] } + ["NODE"]
+        let other = labels.isEmpty ? "add such a node" : "label a node with `\(command.shellLine)`"
         return "\(facts.name) needs a node with \(constraints.joined(separator: " and ")). Correct its constraints, "
             + "or \(other)."
     }
