@@ -116,7 +116,7 @@ struct DeploymentChecker {
         guard let id, let run = runs[id], run.hooks[name] == nil, !run.passedHooks.contains(name) else {
             throw .safety("the hook \(job.spec.name) of release \(job.spec.task.release ?? 0) is started twice")
         }
-        try checkTurn(of: id, at: job.spec.name, tables, coverage)
+        try checkTurn(of: id, at: job.spec.name, replacing: nil, tables, coverage)
         try checkDependencies(of: name, in: run.wish, coverage)
         runs[id]?.hooks[name] = job.id
         hookStarts[job.id] = 0
@@ -136,7 +136,7 @@ struct DeploymentChecker {
             guard run.isSubmitted, !run.hasEnded,
                 new.map({ $0.task.release == run.wish.release }) ?? run.wish.removals.contains(name)
             else { throw .safety("deployment \(id) writes \(name) unasked") }
-            try checkTurn(of: id, at: name, tables, coverage)
+            try checkTurn(of: id, at: name, replacing: old, tables, coverage)
             if let author = writes[name]?.last?.author, (runs[author]?.order ?? 0) > (run.order ?? 0) {
                 throw .safety("deployment \(id) overwrites \(name) of the newer deployment \(author)")
             }
@@ -159,6 +159,10 @@ struct DeploymentChecker {
                     continue
                 }
                 runs[id]?.inherited += authors.filter { !run.inherited.contains($0) }
+                // Only a deployment with all of the changed services has to undo the earlier changes.
+                for (service, history) in writes where !run.names.contains(service) {
+                    if let author = history.last?.author, authors.contains(author) { runs[author]?.isDisturbed = true }
+                }
             }
         }
         for other in Array(runs.keys) { runs[other]?.undoneStores[name] = nil }
@@ -191,9 +195,12 @@ struct DeploymentChecker {
     }
 
     /// No deployment writes while another one runs a hook, or has begun and could write on without a wait.
-    private func checkTurn(of id: DeploymentID, at name: String, _ tables: ClusterTables, _ coverage: CoverageCounter)
-        throws(Violation)
-    {
+    ///
+    /// - Parameter old: the spec before the write, which `tables` no longer has.
+    private func checkTurn(
+        of id: DeploymentID, at name: String, replacing old: ServiceSpec?, _ tables: ClusterTables,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
         for (other, run) in runs.sorted(by: { $0.key < $1.key })
         where other != id && run.wish.stack == runs[id]?.wish.stack && run.isSubmitted && !run.hasEnded {
             coverage.note(.deployedBesideRival)
@@ -205,8 +212,9 @@ struct DeploymentChecker {
                 let isHeld =
                     migrated.contains($0.image)
                     && ($0.name == name || tables.service(named: $0.name)?.spec.task.container.image != $0.image)
+                let spec = $0.name == name ? old : tables.service(named: $0.name)?.spec
                 return $0.dependencies.isEmpty && !isHeld && !written.contains($0.name)
-                    && tables.service(named: $0.name)?.spec.task.release != run.wish.release
+                    && spec?.task.release != run.wish.release
             }
             if isInHook || !written.isEmpty && isFree && !run.isDisturbed {
                 throw .safety("deployment \(id) writes \(name) during the turn of deployment \(other)")
