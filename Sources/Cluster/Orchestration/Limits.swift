@@ -129,6 +129,8 @@ public enum OrchestrationLimits {
     static let switchFaultTime = Duration.seconds(60)
     /// How long a drained node may fail to send its volumes before the move is cancelled.
     static let drainFaultTime = Duration.seconds(300)
+    /// How long a drain waits for the node that volumes have just left to give up its old ones, and take them back.
+    static let formerSourceTimeout = Duration.seconds(60)
     /// How long a failed move stays in the state.
     static let transferMemory = Duration.seconds(600)
     /// A node that returns has reported the ends of its tasks within this time.

@@ -54,6 +54,20 @@ class VolumeMoves(MoveCase):
         self.assert_no_gap("n3", old + 1)
         self.becomes(lambda: self.volumes("n2"), [])
 
+    def test_two_nodes_are_drained_in_quick_succession_after_a_cancelled_move(self) -> None:
+        self.start_counter("n2")
+        self.in_data("n2", "head -c 24000000 /dev/urandom >file")
+        self.move("n3", "--detach", "--bwlimit=512K")
+        self.swarmctl("volume", "move", "--cancel", self.data)
+        self.addCleanup(self.swarmctl, "node", "activate", "n1", "n2", "n3")
+        self.swarmctl("node", "update", "--availability=pause", "n1")
+        for drained, other in (("n2", "n3"), ("n3", "n2")):
+            written = len(self.rows(drained))
+            self.swarmctl("node", "activate", other)
+            self.swarmctl("node", "drain", drained)
+            self.await_writing(other)
+            self.assert_no_gap(other, written)
+
     def test_a_move_survives_both_daemons_and_can_be_cancelled(self) -> None:
         self.start_counter("n2")
         digest = self.in_data("n2", "head -c 24000000 /dev/urandom >file; md5sum file")

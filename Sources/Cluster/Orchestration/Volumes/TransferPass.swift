@@ -6,8 +6,8 @@ import Primitives
 struct TransferPass {
     struct Outcome {
         var wakeAt: Timestamp?
-        /// The node has volumes for whose standby copy no node was found.
-        var lacksStandby = false
+        /// The node has volumes that wait for a target, for their standby copy or for its drain.
+        var lacksTarget = false
     }
 
     let tables: ClusterTables
@@ -58,7 +58,12 @@ struct TransferPass {
     ) -> VolumeTransfer? {
         let target = tables.nodes[transfer.target]
         if transfer.phase.isHandedOver { return conclude(transfer, from: source, to: target, &random) }
-        if transfer.phase == .cancelled { return clear(transfer, on: target) }
+        if transfer.phase == .cancelled {
+            var transfer = transfer
+            // The next drain tries the target again: a user may have removed the obstacle.
+            if source?.spec.availability != .drain { transfer.isOfDrain = false }
+            return clear(transfer, on: target)
+        }
         guard let target else {
             return transfer.phase == .standby ? nil : transfer.cancelled("its target was removed", at: now)
         }
@@ -285,7 +290,7 @@ struct TransferPass {
                 since: now, slots: group.slots, isOfDrain: true)
             let related = transfers.filter { $0.overlaps(move) }
             if related.contains(where: { $0.phase.isMoving || $0.phase.isHandedOver }) { continue }
-            let failed = related.filter { $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
+            let failed = related.filter { $0.isOfDrain && $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
             let taken = related.filter { $0.phase == .standby }.map(\.target)
             let excluded = nodesBusy(with: move).union(failed + taken)
             if let standby = related.first(where: { $0.phase == .standby && $0.volumes == group.volumes }),
@@ -298,14 +303,34 @@ struct TransferPass {
                 transfers = transfers.map { $0.id == standby.id ? next : $0 }
                 continue
             }
+            // A node that has lately refused the task is the last choice. The task runs on while that node is tried.
             guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
                 let target = choice.best(for: group, from: node, without: excluded)
+                    ?? choice.best(for: group, from: node, without: excluded, acceptsFailing: true)
             else {
+                if awaitsFormerSource(of: group, on: node, since: task.status.stateSince) {
+                    outcome.lacksTarget = true
+                    continue
+                }
                 if task.isActive, !awaitsOtherReplicas([task]) { batch.add(.update(task.desiring(.shutdown))) }
                 continue
             }
             (move.id, move.target) = (TransferID(using: &random), target)
             transfers.append(move)
+        }
+    }
+
+    /// Whether the volumes have just come from a node that can take them back once it has given up its old ones. It does
+    /// so only after their tasks have run for a while, so a drain that stops them first leaves them no node.
+    private mutating func awaitsFormerSource(of group: VolumeGroup, on node: Node, since start: Timestamp) -> Bool {
+        let all = tables.transfers
+        return all.contains { other in
+            guard other.phase.isHandedOver, other.target == node.id,
+                other.volumes.contains(where: group.volumes.contains), let source = tables.nodes[other.source],
+                source.isAvailable
+            else { return false }
+            let since = max(start, other.since, source.status.since)
+            return !hasPassed(OrchestrationLimits.formerSourceTimeout, since: since)
         }
     }
 
@@ -352,7 +377,7 @@ struct TransferPass {
                     for: group, from: node, without: excluded, isForStandby: true, acceptsFailing: true)
             }
             guard let target else {
-                outcome.lacksStandby = true
+                outcome.lacksTarget = true
                 _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)
                 continue
             }

@@ -13,8 +13,8 @@ public struct VolumesLoop: ControlLoop, FencingLoop {
     private var agenda = Agenda<NodeID>()
     /// The services that ask for a standby copy.
     private var protected: Set<ServiceID> = []
-    /// Nodes with volumes for whose standby copy no node was found.
-    private var unprotected: Set<NodeID> = []
+    /// Nodes with volumes that wait for a target.
+    private var searching: Set<NodeID> = []
     private var budget = DrainBudget()
 
     public init() {}
@@ -31,7 +31,7 @@ public struct VolumesLoop: ControlLoop, FencingLoop {
             let before = (pass.transfers, pass.batch.count)
             let outcome = pass.visit(id, &random)
             agenda.wake(id, at: outcome.wakeAt)
-            if outcome.lacksStandby { unprotected.insert(id) } else { unprotected.remove(id) }
+            if outcome.lacksTarget { searching.insert(id) } else { searching.remove(id) }
             if before != (pass.transfers, pass.batch.count) { agenda.repeatNextRun(id) }
         }
         budget = pass.budget
@@ -81,7 +81,7 @@ public struct VolumesLoop: ControlLoop, FencingLoop {
                 {
                     continue
                 }
-                touched.formUnion(unprotected)
+                touched.formUnion(searching)
             case .service(let service):
                 touched.formUnion((sources[service.id] ?? []) + holding)
                 guard tables.services[service.id]?.spec.standbyInterval != nil else {
@@ -91,7 +91,7 @@ public struct VolumesLoop: ControlLoop, FencingLoop {
                 protected.insert(service.id)
                 touched.formUnion(tables.tasks(of: service.id).compactMap(\.nodeID) + transfers.map(\.source))
             case .cluster(let cluster):
-                touched.formUnion(cluster.transfers.map(\.source) + unprotected)
+                touched.formUnion(cluster.transfers.map(\.source) + searching)
             default: break
             }
         }

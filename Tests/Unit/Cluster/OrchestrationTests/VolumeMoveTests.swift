@@ -290,6 +290,54 @@ import Testing
         #expect(test.places(db) == [2] && test.created == ["n1/data", "n1/wal"])
     }
 
+    /// Drains node 0 of two, and then node 1 as soon as the task runs there.
+    private mutating func drainBothInTurn() throws -> Service {
+        test = try TransferWorld(nodes: 2)
+        test.hasIdentities = true
+        let db = try test.deploy()
+        try test.set(0, .drain)
+        try test.play()
+        try #require(test.phases == [.switched] && test.places(db) == [1])
+        try test.set(0, .active)
+        try test.set(1, .drain)
+        return db
+    }
+
+    @Test mutating func aDrainJustAfterAMoveTakesTheVolumeBack() throws {
+        let db = try drainBothInTurn()
+        try test.play(for: 5)
+        #expect(test.places(db) == [1], "it runs until the first node has deleted its old data")
+        try test.play(for: 20)
+        #expect(test.places(db) == [0] && test.originals() == [0] && test.phases == [])
+        #expect(test.created == ["n1/data"] && test.keptAside == [])
+    }
+
+    @Test(arguments: [true, false]) mutating func aDrainWaitsOnlyForANodeThatCanTakeTheVolumeBack(isSilent: Bool) throws
+    {
+        let db = try drainBothInTurn()
+        try test.play()
+        if isSilent { test.silent = [0] } else { try test.set(0, .pause) }
+        try test.play(for: isSilent ? 65 : 0)
+        #expect(test.places(db) == [isSilent ? 1 : nil])
+        try test.play(for: 10)
+        #expect(test.places(db) == [nil] && test.originals().contains(1))
+    }
+
+    @Test(arguments: [true, false]) mutating func aDrainTriesTheTargetOfAnEarlierFailedMove(wasDrain: Bool) throws {
+        test = try TransferWorld(nodes: 2)
+        let db = try test.deploy()
+        test.rejecting = [1]
+        if wasDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
+        try test.play(for: 10)
+        try test.set(0, .active)
+        try test.play(for: 10)
+        try #require(test.phases == [.cancelled] && test.places(db) == [0])
+        test.rejecting = []
+        try test.set(0, .drain)
+        try test.play(for: 11)
+        #expect(test.places(db) == [1] && test.originals() == [1] && test.created == ["n1/data"])
+    }
+
     enum Hindrance: CaseIterable { case noNode, sticky, sharedWithSticky, failingTargets }
 
     @Test(arguments: Hindrance.allCases) mutating func aDrainThatCannotMoveStopsTheTask(_ hindrance: Hindrance) throws {
