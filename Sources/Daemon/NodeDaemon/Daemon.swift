@@ -97,7 +97,8 @@ public actor Daemon {
             backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
             notifications: NotificationSender(), imageChecks: imageChecker,
             tryDNSProvider: { try await $0.tryDNSProvider() },
-            doorRival: { [machine] in await machine.doorRival(at: $0) }, dashboardFault: { dashboard.fault(of: $0) },
+            doorRival: { [machine] in dashboard.serves(at: $0) ? nil : await machine.doorRival(at: $0) },
+            dashboardFault: { dashboard.fault(of: $0) },
             appliedTables: { [self] in runtime?.manager?.tables }, userListeners: users, curves: curves,
             buildKit: { api in
                 BuildKitServer(

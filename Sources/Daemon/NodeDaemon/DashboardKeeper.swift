@@ -51,6 +51,11 @@ final class DashboardKeeper: Sendable {
         latest.withLock { $0?.dashboard == dashboard ? $0?.fault : "it has not started yet" }
     }
 
+    /// Whether the dashboard's process has this port of the host. It outlives its settings by up to a poll.
+    func serves(at port: UInt16) -> Bool {
+        latest.withLock { $0?.fault == nil && $0?.dashboard.host == "" && $0?.dashboard.port == port }
+    }
+
     /// Runs until the task is cancelled.
     func run(_ runtime: @escaping @Sendable () -> NodeRuntime?) async throws {
         while true {

@@ -97,6 +97,15 @@ package final class ProxyControl: Sendable {
         }
     }
 
+    /// Names the process that listens on a TCP port of the host; nil if the port is free, or the proxy's own.
+    package func rival(at port: UInt16) async -> String? {
+        await read { [self] process in
+            func owner() -> String? { heldPorts.contains(port) ? nil : process.portOwner(port) }
+            // A proxy that is starting or stopping has its ports without a record of them.
+            return owner() == nil ? nil : work.withLock { _ in owner() }
+        }
+    }
+
     /// Replaces the proxy whenever it hangs, until the task is cancelled. It does not take the lock of ``follow()``, which
     /// may be waiting for that proxy.
     package func watchForHangs() async {

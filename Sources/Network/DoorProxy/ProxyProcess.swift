@@ -104,10 +104,7 @@ struct ProxyProcess: Sendable {
 
     /// Stops a proxy that has other ports, so that it can start at these.
     func makeWay(for wanted: [UInt16]) {
-        guard ports != wanted, isStarted else { return }
-        stop()
-        // Workers may end after their master, with a port that stays the same.
-        _ = wait { (try? ProxyKeeper.listen(at: wanted) { _ in nil }) != nil }
+        if ports != wanted, isStarted { stop() }
     }
 
     func start(_ haproxy: String, ports: [UInt16], namespace: borrowing OwnedDescriptor) throws {
@@ -150,7 +147,12 @@ struct ProxyProcess: Sendable {
         // The proxy and its workers are in the keeper's process group, whose number is not reused while it has members.
         if keeper.isAlive || master != nil { kill(-keeper.pid, SIGKILL) }
         end(keeper)
-        _ = wait { kill(-keeper.pid, 0) != 0 || !LocalSocket.answers(at: "\(folder)/\(ProxyKeeper.socketFile)") }
+        // Workers may end after their master. All stay in the group until init has reaped them.
+        _ = wait {
+            kill(-keeper.pid, 0) != 0
+                || !LocalSocket.answers(at: "\(folder)/\(ProxyKeeper.socketFile)")
+                    && ports.allSatisfy { portOwner($0) == nil }
+        }
     }
 
     /// Reaps an ended keeper, if it is a child of this process.

@@ -77,8 +77,9 @@ extension NodeNetwork {
     }
 
     /// Names the container or program that has a TCP port; nil if it is free, or the front door's own.
-    public func doorRival(at port: UInt16) -> String? {
-        proxy.heldPorts.contains(port) ? nil : publisher(of: port) ?? PortOwner.of(port)
+    public func doorRival(at port: UInt16) async -> String? {
+        if let publisher = publisher(of: port), !proxy.heldPorts.contains(port) { return publisher }
+        return await proxy.rival(at: port)
     }
 
     /// Empty unless this is a serving entry node.

@@ -138,6 +138,10 @@ class DashboardAtAPort(NetworkCase):
         self.becomes(lambda: self.listens(8443), False)
         self.assertNotIn("PRIVATE KEY", json.dumps([self.bed.get("/swarm/http"), self.bed.get("/swarm")]))
         self.swarmctl("dashboard", "disable")
+        # The former process still has the port.
+        self.swarmctl("dashboard", "enable", "--port", 4103)
+        self.assertEqual(self.visitor("ada", 4103).log_in(), 200)
+        self.swarmctl("dashboard", "disable")
         self.becomes(lambda: self.listens(4103), False)
 
 
@@ -189,6 +193,18 @@ class DashboardAtTheDoor(ACMECase):
         wget = ("wget", "-O-", *(f"--header={line}" for line in headers), f"http://{inner.split()[3]}/")
         self.fails_with("403", self.swarmctl, "exec", "web.1", *wget)
         self.swarmctl("service", "rm", "web")
+
+
+@slow
+class DashboardAfterTheLastRoute(NetworkCase):
+    budget_seconds = 120
+
+    def test_a_proxy_that_starts_or_stops_is_no_rival(self) -> None:
+        for _ in range(40):
+            self.create_service("web", "--detach", f"--label=swarm.http={HOST}", "--label=swarm.http.port=80", *SERVER)
+            self.swarmctl("service", "rm", "web")
+            self.swarmctl("dashboard", "enable", "--host", "swarm.test")
+            self.swarmctl("dashboard", "disable")
 
 
 @slow
