@@ -48,7 +48,8 @@ package struct ProgressPrinter {
                 noticedProblems.insert(service.problem(of: task).origin)
             }
         }
-        let news = problems.filter { !loggedProblems.contains($0.origin) && !noticedProblems.contains($0.origin) }
+        let omitted = loggedProblems.union(noticedProblems).union(services.flatMap(\.unansweredFailures).map(\.origin))
+        let news = problems.filter { !omitted.contains($0.origin) }
         show(text, problems: news, activity: activity)
         guard let problem = news.first, !isQuiet else { return }
         loggedProblems.insert(problem.origin)

@@ -40,6 +40,8 @@ extension ServiceFacts {
         canary = try? CanaryRule(labels: labels)
         update = Update(.known(status.State), status.Message ?? "")
         update?.isCanary = service.isTestingCanary
+        let config = update?.state == .rollbackStarted ? spec.RollbackConfig : spec.UpdateConfig
+        update?.stopsAtFailure = config?.FailureAction != "continue" && config?.MaxFailureRatio ?? 0 == 0
         // A canary's message keeps its cause, and a failed task with the same spec may be from an earlier attempt.
         if service.hasRolledBackByItself, !status.isCanaryTakenBack {
             update?.culprit = status.causeSubject ?? Self.lastFailure(among: tasks.filter { !current.contains($0.ID) })

@@ -18,6 +18,8 @@ public struct ServiceFacts: Hashable, Sendable {
         public var isCanary = false
         /// The ID of the task that made the managers roll back.
         public var culprit: String?
+        /// Whether the first failure of a new task pauses it, or rolls it back.
+        public var stopsAtFailure = false
 
         public init(_ state: UpdateState?, _ message: String) { (self.state, self.message) = (state, message) }
     }
@@ -69,6 +71,12 @@ public struct ServiceFacts: Hashable, Sendable {
         let rejected = tasks.last { $0.replica == task.replica && $0.state == .rejected && !$0.error.isEmpty }
         if let rejected, task.error.hasSuffix(rejected.error) { problem.origin = self.problem(of: rejected).origin }
         return problem
+    }
+
+    /// The failures that the managers have not answered yet by a pause or a rollback, whose message will state them.
+    public var unansweredFailures: [TaskProblem] {
+        guard let update, update.stopsAtFailure, [.updating, .rollbackStarted].contains(update.state) else { return [] }
+        return tasks.filter { $0.isCurrent && [.failed, .rejected].contains($0.state) }.map(problem)
     }
 
     /// Whether the service has not converged, or its tasks keep failing and run only for the moment.

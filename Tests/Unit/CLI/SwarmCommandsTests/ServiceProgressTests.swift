@@ -2,6 +2,8 @@ import ClusterModel
 import Deploying
 import DockerSchema
 import Primitives
+import SwarmClient
+import Synchronization
 import Testing
 
 @testable import StackClient
@@ -64,6 +66,27 @@ import Testing
         guard names.count == 2 else { return }
         let global = try service(#"{"Global":{}}"#, update: update)
         #expect(ServiceProgress(global, tasks: all, current: current).summary == summary)
+    }
+
+    /// A poll can see a failed task before the managers pause its update, with a message that states the error.
+    @Test(arguments: [
+        ("updating", "pause", 0, false), ("updating", "rollback", 0, false), ("rollback_started", "continue", 0, false),
+        ("updating", "continue", 0, true), ("updating", "pause", 0.5, true), ("completed", "pause", 0, true),
+    ])
+    func `A log leaves a failure to the update that it stops`(
+        state: String, action: String, ratio: Double, isLogged: Bool
+    ) throws {
+        var (service, config) = (try service(update: state), Docker.UpdateConfig())
+        (config.FailureAction, config.MaxFailureRatio) = (action, ratio)
+        service.Spec.UpdateConfig = config
+        for end in ["failed", "rejected"] {
+            let tasks = [try task("a", slot: 1, end, error: "no such program")]
+            let progress = ServiceProgress(service, tasks: tasks, current: ["a"])
+            let log = Mutex("")
+            var printer = ProgressPrinter(isQuiet: false, to: CommandOutput { text in log.withLock { $0 += text } })
+            printer.show("web", problems: progress.problems, activity: nil, of: [progress.facts])
+            #expect(log.withLock { $0 } == (isLogged ? "web; web.1: no such program\n" : "web\n"))
+        }
     }
 
     @Test func aSurplusTaskPreventsConvergence() throws {
