@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from .case import slow
 from .lab import ROOT
 
 BUILT = ROOT / ".build/release-archives"
@@ -88,10 +89,10 @@ def find(name: str) -> Path | None:
     return Path(name).absolute()
 
 
-def each(since: str = "0") -> Callable[[type], None]:
+def each(since: str = "0", older_are_slow: bool = False) -> Callable[[type], None]:
     """Replaces a class by a subclass for each release, such as `Name_0_7_0` with the `version` "0.7.0".
 
-    An optional release has one only if it is built.
+    An optional release has one only if it is built. With `older_are_slow`, only the last one runs for each change.
     """
 
     def replace(template: type) -> None:
@@ -100,6 +101,7 @@ def each(since: str = "0") -> Callable[[type], None]:
             if is_meant and (not release.is_optional or release.commit in archives()):
                 name = f"{template.__name__}_{release.version.replace('.', '_')}"
                 case = type(name, (template,), {"version": release.version, "__module__": template.__module__})
-                setattr(sys.modules[template.__module__], name, case)
+                is_slow = older_are_slow and release != LISTED[-1]
+                setattr(sys.modules[template.__module__], name, slow(case) if is_slow else case)
 
     return replace

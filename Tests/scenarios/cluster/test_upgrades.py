@@ -27,6 +27,7 @@ volumes:
 """
 
 
+@slow
 class UpgradeFrom_0_2_0(ReleaseUpgradeCase):
     version = "0.2.0"
 
@@ -36,7 +37,7 @@ class UpgradeFrom_0_2_0(ReleaseUpgradeCase):
         self.restore_old_backup()
 
 
-@releases.each(since="0.3.0")
+@releases.each(since="0.3.0", older_are_slow=True)
 class UpgradeFrom(ReleaseUpgradeCase):
     def index_page(self, node: str, volume: str = "kept_data") -> Path:
         return Path(self.lab.folder, node, "lib/volumes", volume, "_data/index.html")
