@@ -153,7 +153,9 @@ class DashboardAtTheDoor(ACMECase):
     def test_a_host_name_gets_a_certificate_and_belongs_to_the_dashboard(self) -> None:
         self.start_authority()
         self.swarmctl("node", "update", "--label-add", "swarm.http.entry=true", "n2")
-        self.serve(HOST)
+        # An order that is validated after the service's removal would fail, and delay the next one by a minute.
+        route = (f"--label=swarm.http={HOST}", "--label=swarm.http.port=80", "--label=swarm.http.certificate=none")
+        self.create_service("web", "--detach", *route, *SERVER)
         self.fails_with("cannot share the host name", self.swarmctl, "dashboard", "enable", "--host", HOST)
         self.swarmctl("service", "rm", "web")
         link = self.swarmctl("dashboard", "enable", "--host", HOST).stdout
