@@ -5,7 +5,7 @@ public struct EngineVersion: Hashable, Sendable, Comparable, CustomStringConvert
     public var patch: UInt32
 
     /// The version of this build. Raised after each release, so that a new stored feature gets a version of its own.
-    public static let current = EngineVersion(0, 9, 0)
+    public static let current = EngineVersion(0, 10, 0)
 
     public init(_ major: UInt32, _ minor: UInt32, _ patch: UInt32) {
         (self.major, self.minor, self.patch) = (major, minor, patch)
