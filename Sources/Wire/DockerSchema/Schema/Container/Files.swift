@@ -37,8 +37,14 @@ extension Docker {
         public var Destination: String
         /// Whether the source is another file now, which the container does not see. Otherwise it was written to.
         public var Replaced: Bool
+        /// Whether the source's content differs from its hash at the container's start; nil if there is no such hash.
+        public var Edited: Bool?
 
-        public init(Destination: String, Replaced: Bool) { (self.Destination, self.Replaced) = (Destination, Replaced) }
+        public init(Destination: String, Replaced: Bool, Edited: Bool? = nil) {
+            self.Destination = Destination
+            self.Replaced = Replaced
+            self.Edited = Edited
+        }
     }
 
     /// The response to a commit.
