@@ -27,6 +27,8 @@ public struct PathState: Hashable, Sendable {
     public var localID: UInt64 = 0
     /// Set if the question has begun with ``inventoryPrefix``, and the node has read the whole folder.
     public var inventory: FolderInventory?
+    /// Whether the path is an ``SQLiteFile`` in WAL mode.
+    public var usesWriteAheadLog: Bool = false
 
     public static let inventoryPrefix = "inventory:"
     /// Files that only make git keep their folder.
@@ -52,6 +54,7 @@ extension PathState: StructMessage {
         try coder.field(6, "stamp", &stamp)
         try coder.field(7, "local_id", &localID)
         try coder.field(8, "inventory", &inventory)
+        try coder.field(9, "uses_write_ahead_log", &usesWriteAheadLog)
     }
 }
 

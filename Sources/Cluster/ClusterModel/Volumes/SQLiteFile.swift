@@ -4,6 +4,7 @@ import Primitives
 /// that file is in the container, which neither a new task nor a backup gets.
 public enum SQLiteFile {
     public static let headerBytes = 19
+    public static let smallestPageBytes: Int = 512
     public static let remedy = "Stop it cleanly, move the file into a folder, and bind that folder instead."
 
     /// - Parameter header: at least the file's first ``headerBytes``, of which the last is the format's write version.

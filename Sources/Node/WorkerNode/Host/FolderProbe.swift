@@ -109,6 +109,7 @@ final class FolderProbe: Sendable {
             let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ status.st_mtim.tv_nsec
             let mark = isFolder ? UInt64(status.st_ino) : UInt64(truncatingIfNeeded: status.st_size)
             state.stamp = UInt64(truncatingIfNeeded: time) ^ mark.byteSwapped
+            state.usesWriteAheadLog = usesWriteAheadLog(path, status)
         }
         let (names, depth) = resolved(path)
         let mountDepth = disks.mounted.filter { names.starts(with: $0) }.map(\.count).max() ?? 0
@@ -122,6 +123,15 @@ final class FolderProbe: Sendable {
         state.isUnmounted =
             state.content != .filled && disks.unmounted.contains { $0.count > mountDepth && names.starts(with: $0) }
         return state
+    }
+
+    /// Reads only a regular file that consists of whole pages, because reading a file of the kernel can have effects.
+    private static func usesWriteAheadLog(_ path: String, _ status: stat) -> Bool {
+        guard status.st_mode & S_IFMT == S_IFREG, status.st_size > 0, !path.hasPrefix("/sys/"),
+            status.st_size.isMultiple(of: SQLiteFile.smallestPageBytes)
+        else { return false }
+        let header = try? File.open(path, O_RDONLY | O_NONBLOCK).read(upTo: SQLiteFile.headerBytes)
+        return SQLiteFile.usesWriteAheadLog(header ?? [])
     }
 
     /// The path with the links in its existing part resolved, and the number of names in that part.

@@ -27,6 +27,8 @@ extension Docker {
             public var Unanswered: [String]
             /// The nodes on which it is a folder without files.
             public var Empty: [String] = []
+            /// The nodes on which it is an SQLite database in WAL mode; nil if there are none.
+            public var WriteAheadLog: [String]?
 
             public init(Path: String, Nodes: [String] = [], Unanswered: [String] = []) {
                 (self.Path, self.Nodes, self.Unanswered) = (Path, Nodes, Unanswered)

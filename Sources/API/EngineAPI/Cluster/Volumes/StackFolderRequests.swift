@@ -74,6 +74,7 @@ extension EngineAPI {
                 }
                 if state.content != .missing || state.isUnmounted { presence.Nodes.append(node.hostname) }
                 if state.content == .empty, !state.isUnmounted { presence.Empty.append(node.hostname) }
+                if state.usesWriteAheadLog { presence.WriteAheadLog = (presence.WriteAheadLog ?? []) + [node.hostname] }
             }
             return presence
         }
