@@ -27,6 +27,8 @@ package struct DeploymentPolicy: Sendable {
     }
 
     let resolution: ImageResolution
+    /// Whether a service with data may keep its image although its tag has moved. False if a resolution was asked for.
+    let holdsImages: Bool
     /// Whether services and objects that the files lack are removed.
     let prunes: Bool
     package var wait = Waiting()
@@ -46,11 +48,20 @@ package struct DeploymentPolicy: Sendable {
     package var keepsStopped = false
     private(set) var origin = Origin.user
 
-    package init(resolution: ImageResolution, prunes: Bool) { (self.resolution, self.prunes) = (resolution, prunes) }
+    /// - Parameter resolution: nil for the default, which is `always` with ``holdsImages``.
+    package init(resolution: ImageResolution?, prunes: Bool) {
+        self.resolution = resolution ?? .always
+        self.holdsImages = resolution == nil
+        self.prunes = prunes
+    }
 
-    /// - Parameter timeout: nil for the default.
-    package static func commit(timeout: Duration? = nil, returningTo revision: UInt64?) -> DeploymentPolicy {
-        var policy = DeploymentPolicy(resolution: .always, prunes: true)
+    /// - Parameters:
+    ///   - timeout: nil for the default.
+    ///   - resolution: nil for the default.
+    package static func commit(
+        timeout: Duration? = nil, resolution: ImageResolution? = nil, returningTo revision: UInt64?
+    ) -> DeploymentPolicy {
+        var policy = DeploymentPolicy(resolution: resolution, prunes: true)
         (policy.origin, policy.onFailure, policy.keepsStopped) = (.commit(returningTo: revision), .rollback, true)
         if let timeout { policy.wait.limit = timeout }
         return policy

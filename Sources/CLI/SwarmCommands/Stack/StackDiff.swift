@@ -50,9 +50,12 @@ struct StackTarget: ParsableArguments {
     @OptionGroup var review: ReviewOptions
     @Option(
         help: ArgumentHelp(
-            "When to check in the registry which image a tag means: always, changed (only images new in the files) or never",
+            """
+            When to check in the registry which image a tag means: always, changed (only images new in the files) or never \
+            (default: as always, but a service with data keeps its image if anything else changes)
+            """,
             valueName: "when"))
-    var resolveImage = ImageResolution.always
+    var resolveImage: ImageResolution?
     @Argument(
         help: "Name of the stack (default: name: in the file, else COMPOSE_PROJECT_NAME, else the file's folder)",
         transform: Pasted.name) var name: String?
