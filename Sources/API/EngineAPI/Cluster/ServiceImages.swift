@@ -81,8 +81,12 @@ extension EngineAPI {
     }
 
     /// Answers `GET /distribution/{name}/json`. A request without an account may name a `service`, to use its accounts.
+    /// With `anonymous`, no account is used, which shows whether the image needs one.
     func distribution(of image: String, _ exchange: Exchange) async throws -> ResolvedImage {
         let isOfCluster = exchange.query["registry"] == "cluster"
+        if exchange.query.flag("anonymous") {
+            return try await describe(image, credentials: nil, isOfCluster: isOfCluster)
+        }
         guard let name = exchange.query["service"], try exchange.sentCredentials()?.isAnonymous ?? true,
             await cluster.membership().isManager, let tables = try? await tablesWithTimeout(),
             let service = try? Lookup.service(name, in: tables), caller.rights.mayDeploy(service.spec.stack)
