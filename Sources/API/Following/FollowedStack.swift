@@ -90,6 +90,7 @@ struct FollowedStack {
         job.Preview?.Secrets = repository?.previewSecrets
         (job.ID, job.ReturnTo) = (source.attempt?.runID, source.returnRevision)
         job.Baseline = source.baseline(in: tables)
+        job.TakesNewestImages = source.takesNewestImages ? true : nil
         return job
     }
 

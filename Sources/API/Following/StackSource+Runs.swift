@@ -90,6 +90,7 @@ extension StackSource {
             mayRetry = false
         }
         if [.commitFailed, .interrupted].contains(cause) { forgetDigest() }
+        if cause == .commitFailed { endImageRequests(of: run) }
         if wasWhole, cause != .interrupted { returnRevision = nil }
         if mayRetry, run.runs < FollowLimits.runsPerCommit {
             run.retryAt = now + FollowLimits.runBackoff.pause(after: Int(run.runs))

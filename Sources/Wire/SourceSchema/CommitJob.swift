@@ -1,4 +1,5 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
+
 import ClusterModel
 
 /// The standard input of `swarmctl deploy-commit`. The daemon passes the repository's credentials in git's variables.
@@ -38,6 +39,8 @@ public struct CommitJob: Codable, Hashable, Sendable {
     public var Baseline: CommitBaseline?
     /// The run's id, which its deployment gets.
     public var ID: String?
+    /// Whether services with data take their newest images too, as a registry's webhook and `git sync --deploy` ask.
+    public var TakesNewestImages: Bool?
 
     public init(Stack: String, URL: String, Branch: String, Commit: String) {
         self.Stack = Stack

@@ -69,7 +69,7 @@ enum SourceRoute: SubjectRoute {
                         .failedPrecondition,
                         "stack \(name) is paused (\(pause.message)): run \(Remedy.resumeSource(name))")
                 }
-                source.requestPoll(deploys: exchange.query.flag("deploy"), now: now)
+                source.requestSync(deploys: exchange.query.flag("deploy"), now: now)
             }
         }
         return Reply.empty(.noContent)

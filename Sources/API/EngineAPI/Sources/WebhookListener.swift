@@ -69,7 +69,7 @@ final class Webhooks: Sendable {
             for try await _ in request.body {}
             if let pause = turn(of: Hook(stack: path[1], deploys: deploys)) {
                 try await Clock.sleep(for: pause)
-                try await api.changeFollowed(path[1]) { $0.requestPoll(deploys: deploys, now: $1) }
+                try await api.changeFollowed(path[1]) { $0.requestSync(deploys: deploys, now: $1) }
             }
             return Webhooks.text(.accepted, "the repository will be polled")
         } catch { return Webhooks.text(.serviceUnavailable, "the managers cannot take the call now: call again") }
