@@ -92,7 +92,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
-        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "WorkerNode",
+        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "CFanotify", "WorkerNode",
     ],
     "API": ["Following", "Updating", "Problems", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
@@ -437,13 +437,14 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", "ConnectionFaults",
             "CLinux", "CArchive", logging, nioCore, nioPosix, nioSSL,
         ]),
+    systemLibrary("CFanotify"),
     module(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
             "ConnectionFaults", "CArchive", "ContainerInit", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix,
-            "LogForwarding", "ContainerFiles", nioSSL, asyncHTTPClient, nioHTTP1,
+            "LogForwarding", "ContainerFiles", "CFanotify", nioSSL, asyncHTTPClient, nioHTTP1,
         ], for: .size),
     tests(
         "WorkerNode",

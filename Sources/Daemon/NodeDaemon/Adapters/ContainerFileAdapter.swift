@@ -17,6 +17,7 @@ struct ContainerFileAdapter: ContainerFilePort {
     let images: ImageAdapter
     let plain: PlainContainers
     let tasks: ContainerRuntime
+    let running: RunningTasks
     let sockets: APISockets
 
     func status(of path: String, in container: String) async throws -> ContainerFileStatus {
@@ -73,7 +74,14 @@ struct ContainerFileAdapter: ContainerFilePort {
         var tree = try await tree(details, container)
         tree.mounts.removeAll { mount in !details.mounts.contains { $0.kind == "bind" && $0.target == mount.target } }
         let changed = try await files.changedBinds(in: tree, since: start)
-        return changed.sorted { $0.key < $1.key }.map { Docker.ChangedBind(Destination: $0.key, Replaced: $0.value) }
+        var edits: [String: Bool] = [:]
+        if let task = details.task, let node = running.current {
+            edits = try await node.editedFiles(of: task.id, replaced: Set(changed.filter(\.value).keys))
+        }
+        // An edit can keep the file's size and time.
+        return Set(changed.keys).union(edits.filter(\.value).keys).sorted().map {
+            Docker.ChangedBind(Destination: $0, Replaced: changed[$0] ?? false, Edited: edits[$0])
+        }
     }
 
     func export(_ container: String) async throws -> ArchiveBody {

@@ -44,7 +44,7 @@ final class Machine: NodePort {
     var containerFiles: ContainerFileAdapter {
         ContainerFileAdapter(
             files: fileWork, containers: allContainers, images: images, plain: plain,
-            tasks: runtime, sockets: settings.sockets)
+            tasks: runtime, running: tasks, sockets: settings.sockets)
     }
 
     static let engineVersion = EngineVersion.current.description

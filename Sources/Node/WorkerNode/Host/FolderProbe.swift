@@ -15,7 +15,7 @@ final class FolderProbe: Sendable {
     private static let visitedFoldersMax = 64
     /// Entries that a new file system or a checkout puts into a folder without data.
     static let placeholders = PathState.placeholders.union([".", "..", "lost+found"])
-    private static let localFileSystems: Set = ["ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs", "overlay"]
+    static let localFileSystems: Set = ["ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs", "overlay"]
 
     private final class Findings: Sendable {
         let states = Mutex<[String: PathState]>([:])

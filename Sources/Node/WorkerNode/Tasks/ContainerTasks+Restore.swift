@@ -54,6 +54,7 @@ extension ContainerTasks {
             forwardLog(of: record)
         }
         await settleVolumes(result)
+        try await resumeBoundFiles(of: containers.withLock { Array($0.keys) })
         do {
             try await network.restore(attached)
         } catch { log.error("networks of running containers: \(error)") }

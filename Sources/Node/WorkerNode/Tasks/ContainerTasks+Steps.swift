@@ -56,7 +56,7 @@ extension ContainerTasks {
     /// task of the service uses its data.
     func start(_ container: Container, of task: ClusterTask, isEnding: @Sendable () async -> Bool) async throws {
         guard let steps = pendingSteps.withLock({ $0.removeValue(forKey: task.id) }) else {
-            return try await container.start()
+            return try await startProgram(of: task, in: container)
         }
         try await stepTurns.take(task.serviceID.description) { [self] in
             let own = asOnThisNode(task)
@@ -72,13 +72,13 @@ extension ContainerTasks {
                 }
                 if let user = others.first(where: { usesData($0, of: own) }) {
                     append(Array("swarmd: pre_start is skipped: \(user.name) uses the data\n".utf8), toLogOf: container)
-                    return try await container.start()
+                    return try await startProgram(of: task, in: container)
                 }
                 for step in steps { try await run(step, before: container, isEnding: isEnding) }
             }
             // Without the file, the steps only run once more.
             try? File.replace(records.stepsFile(task.id), with: Array(mark.utf8), isDurable: false)
-            try await container.start()
+            try await startProgram(of: task, in: container)
         }
     }
 

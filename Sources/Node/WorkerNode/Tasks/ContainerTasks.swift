@@ -22,6 +22,7 @@ public final class ContainerTasks: Sendable {
     public let identity: NodeNames
     let sockets: APISockets
     let paths: FolderProbe
+    let boundFiles: BoundFiles
     private let logs: LogDefaults
     let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
@@ -83,6 +84,7 @@ public final class ContainerTasks: Sendable {
         self.identity = identity
         self.sockets = sockets
         paths = FolderProbe(sockets)
+        boundFiles = BoundFiles(log: log)
         self.logs = logs
         self.keptLogs = keptLogs
         self.log = log
@@ -318,6 +320,7 @@ public final class ContainerTasks: Sendable {
         // because `awaitEnd` throws it again.
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
         var exit = ContainerExit(try await host.awaitEnd(of: container, id, named: record.task.name))
+        forgetBoundFiles(of: id)
         exit.wasToldToStop = container.wasToldToStop
         exit.outlastedGrace = container.outlastedGrace && exit.code == 128 + Signal.kill
         return exit
@@ -394,6 +397,7 @@ public final class ContainerTasks: Sendable {
         unconnected.withLock { $0[task] = nil }
         unjoined.withLock { $0[task] = nil }
         pendingSteps.withLock { $0[task] = nil }
+        forgetBoundFiles(of: task)
         await host.leaveNetworks(task)
         try await removals.take(id) { [self] in
             let shown = record(ofContainer: id)
