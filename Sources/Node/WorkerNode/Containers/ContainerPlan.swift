@@ -20,6 +20,7 @@ public struct ContainerPlan: Sendable {
     private let configs: [Config]
 
     private var spec: ContainerSpec { task.spec.container }
+    private var processUser: String { spec.user.isEmpty ? image.user : spec.user }
 
     /// - Parameters:
     ///   - layers: the image's layer directories, the uppermost first.
@@ -51,7 +52,8 @@ public struct ContainerPlan: Sendable {
         let wishes = (spec.mounts + imageVolumes).compactMap { VolumeRequest($0, of: task) }
         try await volumes.claim(wishes, for: user)
         volumes.note(task, declared: image.volumes)
-        let folders = try await volumes.mount(for: user.id, filling: layers, isConfined: task.spec.isConfined)
+        let folders = try await volumes.mount(
+            for: user.id, filling: layers, runningAs: processUser, isConfined: task.spec.isConfined)
         try await volumes.countAsWritten(at: task.protectedTargets, of: user.id)
         return try configuration(volumes, folders)
     }
@@ -76,7 +78,7 @@ public struct ContainerPlan: Sendable {
         result.keepsInputOpen = spec.openStdin
         result.endsInputWithClient = task.isOfCommand
         result.workingDirectory = first(spec.workingDirectory, image.workingDirectory, "/")
-        result.user = spec.user.isEmpty ? image.user : spec.user
+        result.user = processUser
         result.additionalGroups = spec.groups
         result.hostname =
             spec.host.sharesHostname

@@ -117,11 +117,12 @@ extension NodeVolumes {
     ///
     /// - Parameters:
     ///   - layers: the image's layer directories, topmost first; empty copies nothing.
+    ///   - user: the user of the container's process; see ``FolderOwner``.
     ///   - isConfined: refuses a volume that binds a folder through a link; see ``ConfinedBind``.
     /// - Returns: the directories to bind, by target.
-    public func mount(for container: String, filling layers: [String] = [], isConfined: Bool = false) async throws
-        -> [String: String]
-    {
+    public func mount(
+        for container: String, filling layers: [String] = [], runningAs user: String = "", isConfined: Bool = false
+    ) async throws -> [String: String] {
         guard let record = claims[container] else { return [:] }
         do {
             var folders: [String: String] = [:]
@@ -133,7 +134,7 @@ extension NodeVolumes {
                 folders[claim.target] = folder
                 // A copy gets all its files from its source.
                 if claim.copiesImageContent || claim.filledSubpath != nil, catalog.copy(of: claim.volume) == nil {
-                    fillings.append(VolumeFilling(claim, at: folder, self.folders))
+                    fillings.append(VolumeFilling(claim, at: folder, self.folders, user: user))
                 }
             }
             try await content.fill(fillings.filter { $0.subpath == nil }, from: layers)
@@ -214,7 +215,7 @@ extension NodeVolumes {
         }
     }
 
-    /// Undoes ``mount(for:filling:)`` after the container has exited. Idempotent.
+    /// Undoes ``mount(for:filling:runningAs:isConfined:)`` after the container has exited. Idempotent.
     public func unmount(for container: String) async {
         identities.noteUnmount(by: container)
         guard let record = claims[container] else { return }

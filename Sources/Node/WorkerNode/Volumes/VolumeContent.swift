@@ -1,3 +1,4 @@
+import ClusterModel
 import ContainerInit
 import Glibc
 import ImageStore
@@ -19,7 +20,14 @@ struct VolumeFilling: Hashable, Sendable {
     /// A file written when the copy is complete. Nil for a subpath: the rest of the volume may hold a user's data.
     var endMarker: String?
 
-    init(_ claim: VolumeClaim, at folder: String, _ folders: VolumeFolders) {
+    /// Whether the volume stands for a relative folder of a compose file.
+    var isOfRelativePath: Bool
+    /// The user of the container that may write to such a volume; empty for all others.
+    var writer: String
+
+    init(_ claim: VolumeClaim, at folder: String, _ folders: VolumeFolders, user: String = "") {
+        isOfRelativePath = claim.volume.contains(VolumeName.folderInfix)
+        writer = isOfRelativePath && claim.isReadOnly != true ? user : ""
         self.folder = folder
         subpath = claim.filledSubpath
         target = claim.target
@@ -122,13 +130,41 @@ final class VolumeContent: Sendable {
     private func fillHere(_ fillings: [VolumeFilling], _ layers: [String]) throws {
         let image = try openImage(layers)
         for filling in fillings where try filling.isWanted {
+            if filling.isOfRelativePath, Self.isFile(filling.target, in: image) {
+                let text =
+                    "\(filling.target) is a file in the image, but the stack has no file for the relative path that "
+                    + "it binds there: add that file, or remove the bind"
+                throw TaskFailure(Failure(.failedPrecondition, text), .invalidSpec)
+            }
             do {
-                try VolumeContent.copy(filling, from: image)
+                try VolumeContent.fill(filling, from: image)
             } catch {
                 throw Failure(
                     .internal, "cannot copy what the image has at \(filling.target) into its volume: \(error)")
             }
         }
+    }
+
+    /// Copies the image's content, and gives the volume of a relative folder to its ``FolderOwner``.
+    @inline(never) private static func fill(_ filling: VolumeFilling, from image: borrowing AnchoredFolder) throws {
+        guard filling.isOfRelativePath else { return try copy(filling, from: image, for: nil) }
+        let target = try filling.open()
+        let writer = Self.writer(of: filling, in: image)
+        let owner = try FolderOwner.of(target.number) ?? writer
+        try copy(filling, from: image, for: owner.map { (folder: $0, content: writer) })
+        // The image may have nothing at the target.
+        if let owner, try FolderOwner.of(target.number) == nil {
+            try? target.changeOwner(user: owner.user, group: owner.group)
+        }
+    }
+
+    /// Nil also for an unknown user, which fails the container's start.
+    @inline(never) private static func writer(of filling: VolumeFilling, in image: borrowing AnchoredFolder)
+        -> FolderOwner?
+    {
+        if filling.writer.isEmpty { return nil }
+        let resolved = try? UserDatabase(below: image).resolve(filling.writer, additionalGroups: [])
+        return resolved.flatMap { FolderOwner(user: $0.user, group: $0.group) }
     }
 
     /// Whether a volume has an owner, and the image offers only the same empty folder as last time. An entry point may
@@ -146,7 +182,10 @@ final class VolumeContent: Sendable {
 
     /// Kept out of the loop above: a descriptor assigned inside two nested `do` blocks there hangs the compiler (Swift
     /// 6.3, fixing stack nesting).
-    private static func copy(_ filling: VolumeFilling, from image: borrowing AnchoredFolder) throws {
+    private static func copy(
+        _ filling: VolumeFilling, from image: borrowing AnchoredFolder,
+        for owners: (folder: FolderOwner, content: FolderOwner?)?
+    ) throws {
         let source: OwnedDescriptor
         do throws(Errno) {
             source = try image.open(filling.target, O_RDONLY | O_DIRECTORY)
@@ -158,6 +197,11 @@ final class VolumeContent: Sendable {
         try File.replace(filling.marker, with: [])
         if try !keepsOwner(filling, source: source.number, target: target.number) {
             try TreeCopy.copyContent(of: source, to: target)
+        }
+        if let owners {
+            // A share may refuse the change and still let the user write.
+            try? owners.content?.takeContent(of: target.number)
+            try? target.changeOwner(user: owners.folder.user, group: owners.folder.group)
         }
         // In this order: without either marker, the files would count as written.
         if let endMarker = filling.endMarker { try VolumeWrites.mark(endMarker) }

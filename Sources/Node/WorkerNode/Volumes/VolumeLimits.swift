@@ -17,6 +17,8 @@ enum VolumeLimits {
     static let previewInterval = Duration.seconds(600)
     /// Maximum files examined to detect whether a program has changed a volume's initial image content.
     static let comparedFiles = 1_000
+    /// Maximum depth of the directories that a ``FolderOwner`` gets.
+    static let ownedDepth = 256
     /// How often the unwritten volumes of running tasks are examined.
     static let firstWriteInterval = Duration.seconds(1)
     /// How long reports rely on the finding that a volume has only an image's files.
