@@ -39,20 +39,23 @@ enum StackVariableRoute: SubjectRoute {
             var list = StackVariableList(Names: [], Overridden: [])
             var repeatsPush = false
             let names: [String] = Array((change.Values ?? [:]).keys) + (change.Remove ?? [])
-            let replace: (ClusterTables) -> [Change] = { $0.changes(replacingKeptValues: names, ofStack: name) }
+            let setNames: Set<String> = Set((change.Values ?? [:]).keys)
+            let replace: (ClusterTables) -> [Change] = { tables in
+                let ofFiles: [Change] = tables.changes(replacingKeptValues: names, ofStack: name)
+                return tables.changes(notingSetVariables: setNames, ofStack: name, among: ofFiles)
+            }
             try await api.changeRecord(ofStack: name, others: replace) { record, tables in
                 if record.variables.isEmpty { try api.checkRoomForVariables(in: tables) }
                 let step = try record.apply(
                     change, byAdministrator: api.caller.isAdministrator, in: tables, now: api.cluster.now())
                 list = record.variableList(in: tables)
                 list.Next = step
+                let besidesLines: [String] = setNames.subtracting(tables.dotEnvLines(ofStack: name)).sorted()
                 // A commit that has failed may be waiting for the variable.
                 if record.source?.attempt == nil, let inputs = record.source?.deployed?.inputs?.unsetVariables {
-                    list.Unused = change.Values?.keys.sorted().filter { NamedVariables.lacks($0, in: inputs) }
+                    list.Unused = besidesLines.filter { NamedVariables.lacks($0, in: inputs) }
                 } else if record.source == nil, let taken = tables.variableNames(inFilesOf: name) {
-                    list.Unused = change.Values?.keys.sorted().filter {
-                        !taken.contains($0[...]) && !NamedVariables.isOfReader($0)
-                    }
+                    list.Unused = besidesLines.filter { !taken.contains($0) && !NamedVariables.isOfReader($0) }
                 }
                 guard step == .push else { return }
                 record.source = record.source?.settled(in: tables, now: api.cluster.now())
@@ -65,15 +68,6 @@ enum StackVariableRoute: SubjectRoute {
             if repeatsPush, try await api.awaitRepeatedPush(ofStack: name) { list.Next = .wait }
             return try Reply.json(list)
         }
-    }
-}
-
-extension ClusterTables {
-    /// The variables that the stack's files took at its last deployment; nil if no client has told them.
-    fileprivate func variableNames(inFilesOf stack: String) -> Set<Substring>? {
-        let newest = revisions(of: .stack(stack)).max { $0.number < $1.number }
-        let lists = newest?.procedures.compactMap(\.variableNames) ?? []
-        return lists.isEmpty ? nil : Set(lists.flatMap { $0.split(separator: " ") })
     }
 }
 
