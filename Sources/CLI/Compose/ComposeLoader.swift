@@ -106,8 +106,10 @@ public struct ComposeLoader: Sendable {
         plan.isFromKeptFiles = kept != nil
         plan.nameSource = source
         plan.storedSecrets = clearText.stored
+        plan.dotEnvLines = reader.diagnostics.dotEnvLines
         let used = reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines)
-        plan.usedStoredNames = used.intersection(stored.keys)
+            .union(plan.dotEnvLines.values.flatMap(\.names))
+        plan.usedStoredVariables = stored.filter { used.contains($0.key) }
         plan.namedVariables = reader.diagnostics.namedVariables.union(reader.diagnostics.variablesInLines)
         plan.warnings += hintsOnStoredVariables(used: used, at: Place(file: files[0].name))
         if plan.name == folderName { plan.folder = namingFolder }

@@ -115,6 +115,10 @@ struct Diagnostics {
     var variablesInLines: Set<String> = []
     /// Maps each of ``StoredVariables/untrusted``, and each line of an env file that uses one, to its stored variable.
     var untrustedVariables: [String: String] = [:]
+    /// See ``StoredVariables/justSet``.
+    var justSetVariables: Set<String> = []
+    /// By service name.
+    var dotEnvLines: [String: DotEnvLines] = [:]
     /// The variables that the compose files may use, in any profile. Empty unless the stack has stored ones.
     var mentionedVariables: Set<String> = []
     /// See ``StackPlan/namedVariables``.

@@ -36,8 +36,10 @@ public struct StackPlan: Hashable, Sendable {
     public var clearVariables: Set<String> = []
     /// The stored variables whose values the compose files do not spell out.
     public var storedSecrets: [String: String] = [:]
-    /// The names of the stored variables that the files use.
-    public var usedStoredNames: Set<String> = []
+    /// The stored variables that the files use.
+    public var usedStoredVariables: [String: String] = [:]
+    /// By service name.
+    public var dotEnvLines: [String: DotEnvLines] = [:]
     /// The variables that the files would take, in any profile.
     public var namedVariables: Set<String> = []
     /// The unset variables that each line of an env file uses. No message may show them: see ``MissingValue/Cause``.

@@ -8,6 +8,8 @@ struct KeptInputs {
     var structural: Set<String> = ["COMPOSE_PROFILES"]
     /// The variables that the lines of the services' env files use.
     var lineNames: Set<String> = []
+    /// The paths of the env files that fill in `${NAME}`. The project's `.env` need not be among them.
+    var variableFiles: Set<String> = []
     /// The texts from which env files have built each variable.
     var templates: [String: [String]] = [:]
     /// For each `include`: the variables of its env files, those from outside, and all that apply.
@@ -55,6 +57,8 @@ extension KeptProject {
         notes.binds = plan.services.flatMap { service in
             service.relativeBinds.map { KeptBind(service: service.key, target: $0.target, path: $0.path) }
         }
+        notes.variableFiles = inputs.variableFiles.filter { files[$0] != nil }.sorted()
+        notes.overriddenLines = Set(reader.diagnostics.dotEnvLines.values.flatMap(\.overridden.keys)).sorted()
         decrypted = inputs.decrypted
         keepValues(root, inputs, loader)
         if let written = loader.kept, notes.isFromBrowser {

@@ -21,6 +21,10 @@ public struct KeptProject: Hashable, Sendable {
         var included: [String: [String: String]] = [:]
         /// The values as they were deployed, also those of stored variables.
         var deployedValues: [String: String] = [:]
+        /// The kept env files that also fill in `${NAME}`, and the ``DotEnvLines/overridden`` of all services. Version
+        /// 0.9.0 has stored neither.
+        var variableFiles: [String]?
+        var overriddenLines: [String]?
         /// By setting, such as `secrets.key` or `services.web.build`.
         var origins: [String: Origin] = [:]
         /// The secrets and configs that are folders.
@@ -52,6 +56,8 @@ public struct KeptProject: Hashable, Sendable {
     public var decrypted: [String: [String: String]] = [:]
     /// Whether a deployer has written any of this.
     public var isUntrusted = false
+    /// The ``values`` that override their lines of `.env`, as their stored variables did before ``revert(_:_:)``.
+    var revertedLines: Set<String> = []
 
     public init(folder: String) { self.folder = folder }
 
@@ -93,6 +99,7 @@ public struct KeptProject: Hashable, Sendable {
     /// Gives variables the values that they had in the deployment.
     public mutating func revert(_ names: Set<String>, _ stored: inout StoredVariables) {
         for name in names { (values[name], stored.values[name]) = (notes.deployedValues[name], nil) }
+        revertedLines.formUnion(names.intersection(notes.overriddenLines ?? []))
         for key in notes.origins.keys { notes.origins[key]?.digest = nil }
     }
 
@@ -116,6 +123,7 @@ public struct KeptProject: Hashable, Sendable {
         (loader.edition, loader.shipsFiles) = (notes.edition.flatMap { Edition(rawValue: $0) }, notes.shipsFiles)
         // A browser's text may come from a subfolder of a repository, and no path of it leads to a machine.
         (loader.namingFolder, loader.checkout) = (notes.namingFolder, notes.isFromBrowser ? "/" : nil)
+        loader.note(variableFiles: notes.variableFiles ?? [])
         prepare(&loader)
         loader.clearText.note(values: decrypted.values.flatMap(\.values).filter { !$0.contains(Self.withheld) })
         let texts = composeFiles

@@ -340,6 +340,8 @@ extension ProjectReader {
         of names: [Field]?, _ scope: Scope, key: String, from folder: String
     ) throws(ComposeError) -> [String: String] {
         var files: [ComposeFile] = []
+        let paths: [String]? = names?.compactMap { try? path($0, from: folder) }
+        diagnostics.inputs.variableFiles.formUnion(paths ?? [ProjectFolder.absolute(".env", in: scope.folder)])
         if let file = loader.kept?.file(ofInclude: key) {
             files = [file]
         } else if let names {

@@ -7,6 +7,8 @@ public struct StoredVariables: Hashable, Sendable {
     /// The names whose values a user with fewer rights has chosen. They may only be passed on to containers, and never
     /// choose a mount, an image, a command or a file of this machine.
     public var untrusted: [String]
+    /// The names that this deployment is about to store.
+    public var justSet: Set<String> = []
 
     public init(_ values: [String: String] = [:], untrusted: [String] = []) {
         self.values = values
@@ -51,6 +53,7 @@ extension ComposeLoader {
         for name in offered.untrusted where stored[name] != nil && environment[name] == nil {
             diagnostics.untrustedVariables[name] = name
         }
+        diagnostics.justSetVariables = offered.justSet
         environment.merge(stored) { own, _ in own }
         let texts: [String] = files.map { String(decoding: $0.bytes, as: UTF8.self) } + [stack ?? ""]
         clearText.note(stored: stored.filter { _, value in !value.isEmpty && !texts.contains { $0.contains(value) } })
@@ -146,7 +149,7 @@ extension ServiceReader {
     /// The stored values that the service takes, itself or through the lines of env files.
     var storedValues: [String] {
         if stack.loader.stored.isEmpty { return [] }
-        let names = service.element.mentionedVariables
+        let names = service.element.mentionedVariables.union(storedInPlaceOfLines)
         let given = stack.environment(at: service.place)
         let hasFiles = service["env_file"] != nil || service["label_file"] != nil
         let taken = stack.loader.stored.filter { name, value in
@@ -157,12 +160,13 @@ extension ServiceReader {
         return taken.values.filter { !$0.isEmpty }.sorted()
     }
 
-    /// The value of ``StackLabels/templates``; nil if `environment` names no stored variable.
+    /// The value of ``StackLabels/templates``; nil if no stored variable reaches the environment by its name.
     func variableTemplates() throws(ComposeError) -> String? {
         let stored = stack.loader.stored
         if stored.isEmpty { return nil }
         let secrets = stack.loader.clearText.values + Array(stack.loader.clearText.stored.values)
         var rows: [String: [String]] = [:]
+        for name in storedInPlaceOfLines { rows[name] = ["", name, ""] }
         for pair in try service["environment"]?.pairs() ?? [] {
             rows[pair.key] = pair.value == nil && stored[pair.key] != nil ? ["", pair.key, ""] : nil
             guard let value = pair.value, case .scalar(let scalar) = pair.field.element.content,

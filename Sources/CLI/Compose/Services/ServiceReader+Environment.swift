@@ -2,7 +2,8 @@ import ClusterModel
 
 extension ServiceReader {
     /// Returns `KEY=VALUE` sorted by key, merged from the env_files in order and then `environment`. A name without a
-    /// value takes the caller's value. If there is none, it stays a bare `KEY`, which unsets the image's value.
+    /// value takes the caller's value. If there is none, it stays a bare `KEY`, which unsets the image's value. Stored
+    /// variables override ``DotEnvLines``.
     mutating func environment() throws(ComposeError) -> [String] {
         let pairs = try service["environment"]?.pairs() ?? []
         var known: [String: String] = [:]
@@ -10,6 +11,7 @@ extension ServiceReader {
         var values: [String: String] = [:]
         var interpreted: [String: InterpretedLine] = [:]
         var missing: [String: (cause: MissingValue.Cause, place: Place)] = [:]
+        var dotEnvLines: [String: String] = [:]
         for item in try service["env_file"]?.itemsOrSelf() ?? [] {
             let outer = exchange(&stack.diagnostics.incompleteLines, with: [:])
             let found = try variables(ofFile: item, over: values.merging(known) { $1 })
@@ -20,8 +22,18 @@ extension ServiceReader {
                     ?? (value.isEmpty ? (.optional(name), item.place) : nil)
             }
             values.merge(found.values) { $1 }
-            for name in found.values.keys { interpreted[name] = found.interpreted[name] }
+            let isDotEnv = isVariableFile(item)
+            for (name, value) in found.values {
+                interpreted[name] = found.interpreted[name]
+                dotEnvLines[name] = isDotEnv ? value : nil
+            }
             try stack.diagnostics.budget.checkTime(at: item.place)
+        }
+        for pair in pairs { dotEnvLines[pair.key] = nil }
+        for (name, value) in try overrides(ofDotEnvLines: dotEnvLines, at: service.place) {
+            values[name] = value
+            interpreted[name] = nil
+            missing[name] = nil
         }
         var lines = values.mapValues { "=" + $0 }
         for pair in pairs {

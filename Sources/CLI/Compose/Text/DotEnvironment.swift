@@ -103,8 +103,8 @@ struct DotEnvironment {
         try diagnostics.budget.spend(values: 1, bytes: name.utf8.count, at: start)
         interpreted[name] = nil
         guard rest.first != nil, rest.first != "\n" else {
+            diagnostics.variablesInLines.insert(name)
             if let value = variables[name] {
-                diagnostics.variablesInLines.insert(name)
                 diagnostics.inputs.lineNames.insert(name)
                 try diagnostics.budget.spend(bytes: value.utf8.count, at: start)
                 found[name] = value

@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import Deploying
 import DockerSchema
+import SourceSchema
 import SwarmClient
 
 /// The fourth phase of a deployment: it is approved, has its images and the stack's turn, and has changed no service.
@@ -90,8 +91,10 @@ extension StackPlan {
     /// The service's procedure, with the names by which `stack env set` tells an unused variable.
     func procedure(of service: ServicePlan) -> ServiceProcedure {
         var procedure = service.procedure
-        let names = namedVariables.sorted().map { $0 + " " }.joined()
-        if names.utf8.count * services.count <= Self.variableNameBytes { procedure.variableNames = names }
+        let bytes: Int = namedVariables.reduce(0) { $0 + $1.utf8.count + 1 }
+        let named: Set<String>? = bytes * services.count <= Self.variableNameBytes ? namedVariables : nil
+        let lines: Set<String> = dotEnvLines[service.spec.name]?.names ?? []
+        procedure.variableNames = ServiceVariables(named: named, lines: lines).text
         return procedure
     }
 }

@@ -46,7 +46,7 @@ extension StackPlan {
     /// - Throws: ``CommandFailure`` for a stored value that only labels would show. Unlike a name or an address, it may
     ///   be a secret.
     package func exposures(of decrypted: [String: Set<String>] = [:]) throws -> [String] {
-        let stored = storedSecrets.filter { usedStoredNames.contains($0.key) }
+        let stored = storedSecrets.filter { usedStoredVariables[$0.key] != nil }
         let variables = decrypted.merging(stored.mapValues { Set([$0]) }) { $1 }
         guard !variables.isEmpty else { return [] }
         let outlines = services.map { ($0.key, SpecFields(Docker.ServiceSpec($0.spec.outline())) { $0 }) }

@@ -1,4 +1,6 @@
 import Compose
+import Dockerfile
+import FoundationEssentials
 import StackClient
 import SwarmClient
 
@@ -78,6 +80,8 @@ struct ComposeInput {
     ) -> (result: Result<Value, CommandFailure>, loader: ComposeLoader) {
         var loader = self.loader()
         loader.decrypt = { try keyring.decrypt($0) }
+        let top: String = loader.checkout ?? FileManager.default.currentDirectoryPath
+        loader.note(variableFiles: envFiles.map { UnixPath.joined(top, $0.name) })
         do throws(ComposeError) {
             try loader.addEnvironment(stored: stored, for: files, overriddenBy: namesEnvFiles ? envFiles : [])
             if envFiles.isEmpty {
