@@ -59,6 +59,31 @@ struct ComposeDifferences {
             }
     }
 
+    /// Whether a setting of the files has a variable's value where the container has something else.
+    func differs(inValue value: String, of variable: String) -> Bool {
+        guard summary != nil || !lostData.isEmpty else { return false }
+        let running: [String: String] = Self.variables(config.Env ?? [])
+        let planned: [String: String] = Self.variables(own.environment)
+        if planned[variable] == value, running[variable] != value { return true }
+        if value.isEmpty { return false }
+        var texts: [(old: String?, new: String)] = planned.map { (running[$0.key], $0.value) }
+        texts += Self.usersLabels(own.labels).map { (config.Labels?[$0.key], $0.value) }
+        texts += specMounts.map { (containerMounts[$0.key], $0.value) }
+        texts += [(config.Image, own.image), (config.User, own.user), (config.Hostname, own.hostname)]
+        texts.append((config.WorkingDir, own.workingDirectory))
+        let words: [String] = (config.Entrypoint?.list ?? []) + (config.Cmd?.list ?? [])
+        texts.append((words.joined(separator: " "), (own.command + own.arguments).joined(separator: " ")))
+        let test: [String] = own.healthcheck?.test ?? []
+        texts.append((config.Healthcheck?.Test?.joined(separator: " "), test.joined(separator: " ")))
+        if !hasSamePorts {
+            let bound: [String] = (host.PortBindings ?? [:]).values.flatMap { $0 ?? [] }.compactMap(\.HostPort)
+            texts += spec.ports.map { "\($0.publishedPort)" }.filter { !bound.contains($0) }.map { (nil, $0) }
+        }
+        return texts.contains { old, new in
+            new == value ? old != value : new.contains(value) && old?.contains(value) != true
+        }
+    }
+
     private var all: [String] {
         let capabilities = { (names: [String]) in Set(names.map { $0.uppercased().replacing("CAP_", with: "") }) }
         let hosts = Set(

@@ -88,7 +88,7 @@ struct ComposePlan {
         }
         let comparisons = Self.comparisons(of: plan, sides.docker)
         obstacles += comparisons.flatMap(\.lostData)
-        var differences = comparisons.compactMap(\.summary)
+        var differences = comparisons.compactMap(\.summary) + ComposeVariables.differences(of: plan, comparisons)
         for service in plan.services {
             let own = containers.filter { $0.serviceName == service.spec.name }
             let count = UInt64(own.count(where: \.State.Running))

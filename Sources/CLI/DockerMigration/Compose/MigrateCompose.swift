@@ -295,6 +295,10 @@ struct MigrateCompose: EngineCommand {
             } else {
                 try await source.migration.giveBack(journal, source.sides)
             }
+            for stack in journal.record.stacks {
+                let note: String? = try await ComposeVariables.note(onReturnOf: stack, source.migration.here.manager)
+                if let note { Console.error("NOTE: " + note) }
+            }
         }
     }
 }
