@@ -27,7 +27,10 @@ package struct StackDraft: Codable, Hashable {
     /// The ``StackDraftPreview/questions`` to which the user has agreed.
     var accepted: [String]?
 
-    fileprivate func deployment(_ engine: EngineClient, output: CommandOutput) async throws -> KeptDeployment {
+    /// - Parameter storedNames: the names of the ``variables`` that have just been stored.
+    fileprivate func deployment(_ engine: EngineClient, output: CommandOutput, storedNames: [String] = [])
+        async throws -> KeptDeployment
+    {
         var stack = try await KeptStack(name, takesLastFiles: versions != nil, engine)
         if isTemplate == true, stack.hasServices, versions?.contains(stack.version) != true {
             throw CommandFailure("stack \(name) exists already: choose another name")
@@ -40,6 +43,12 @@ package struct StackDraft: Codable, Hashable {
         }
         for (key, value) in values { (stack.stored.values[key], stack.project.values[key]) = (value, nil) }
         stack.stored.untrusted.removeAll { values[$0] != nil }
+        stack.stored.justSet = Set(values.keys)
+        let added: [String] = stack.project.addDotEnvLines(
+            for: Array(values.keys) + storedNames, stack: name, stored: stack.stored)
+        if !added.isEmpty, storedNames.isEmpty {
+            output.line("Added to .env, for the services that read it: \(added.joined(separator: ", "))")
+        }
         var engine = engine
         engine.output = output
         let kept = try await KeptDeployment(stack, prunes: prune == true, engine)
@@ -171,6 +180,8 @@ package struct StackDraftPreview: Codable, Hashable {
     var questions: [String]
     /// The ``StackText/version`` after the deployment.
     var version: String
+    /// The text of `.env` after the deployment, which may have new lines for the ``StackDraft/variables``.
+    var dotEnv: String?
 }
 
 extension EngineClient {
@@ -206,7 +217,8 @@ extension EngineClient {
         return StackDraftPreview(
             text: text.withLock { $0 }, isSame: !review.preview.hasChanges, seen: kept.fingerprint,
             command: "\(storing)swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
-            questions: review.questions, version: kept.stack.project.version)
+            questions: review.questions, version: kept.stack.project.version,
+            dotEnv: pairs.isEmpty ? nil : kept.stack.project.dotEnvText)
     }
 
     /// Stores the draft's variables.
@@ -230,7 +242,7 @@ extension EngineClient {
         // That has changed the stack, so it is read again.
         var rest = draft
         rest.variables = nil
-        let next = try await rest.deployment(self, output: output)
+        let next = try await rest.deployment(self, output: output, storedNames: Array(values.keys))
         guard next.stack.version == kept.stack.version, next.stack.stored.values == kept.stack.stored.values else {
             throw KeptDeployment.outdatedPreview(of: draft.name)
         }

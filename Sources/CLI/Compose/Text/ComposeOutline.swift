@@ -10,7 +10,7 @@ public struct ComposeOutline: Codable, Hashable, Sendable {
     }
 
     public var services: [String] = []
-    /// In the order of their first use, without those of `.env`.
+    /// In the order of their first use, without those that have a value in `.env`.
     public var variables: [Variable] = []
     /// The relative paths that must be files, as ``KeptProject/name(of:)`` spells them.
     public var files: [String] = []
@@ -18,7 +18,7 @@ public struct ComposeOutline: Codable, Hashable, Sendable {
     /// - Throws: ``ComposeError`` if the text is not YAML.
     public init(_ file: ComposeFile, dotEnv: [UInt8]) throws(ComposeError) {
         let root = try YAMLReader.uninterpolated(file)
-        var known = ComposeLoader.settings(inEnvironmentFile: dotEnv)
+        var known = ComposeLoader.settings(inEnvironmentFile: dotEnv).filter { !$0.value.isEmpty }
         known["COMPOSE_PROJECT_NAME"] = "stack"
         var positions: [String: Int] = [:]
         func note(_ name: String, fallback: String?) {

@@ -121,6 +121,11 @@ function fileEditor(onChange) {
       for (const [file, text] of sent) if (text !== file.deployed) [file.deployed, file.isKept] = [undefined, true];
       return () => { for (const [file, text] of sent) file.opened = text; };
     },
+    // Takes over the lines that a deployment adds to .env, so that the next one does not remove them.
+    completeDotEnv(text) {
+      const doc = files.get(".env")?.doc;
+      if (text && doc && doc.getValue() !== text.replaceAll("\r\n", "\n")) doc.setValue(text);
+    },
     suggest(needed) { wanted = needed; show(); },
     replace(text, line) {
       files.get(first).doc.setValue(text);

@@ -97,7 +97,7 @@ function deployView(closed, edited = "") {
       put(line, answer.command);
       tell("", answer.isSame ? "Deploying changes nothing." : "Deploying changes this:");
       if (JSON.stringify(draft) === JSON.stringify(typed())) {
-        offer({...draft, seen: answer.seen, accepted: answer.questions, version: answer.version});
+        offer({...draft, seen: answer.seen, accepted: answer.questions, version: answer.version, dotEnv: answer.dotEnv});
       }
     });
   };
@@ -106,6 +106,7 @@ function deployView(closed, edited = "") {
     working("Deploying…", async () => {
       // The files and variables of a failed deployment may stay.
       if (versions || offered.isTemplate) versions = [...versions ?? [], draft.version];
+      files.completeDotEnv(draft.dotEnv);
       const settle = files.send();
       variables.send();
       [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];

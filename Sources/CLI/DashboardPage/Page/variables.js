@@ -56,6 +56,6 @@ function variablesTab(stack, closed) {
   repeat(storySeconds, closed, refresh);
   const add = onlyIf(mayDeploy(name), () => button("New variable", () => setVariable(stack, "", stored.Names, outcome)));
   return {parts: [section("Stored variables", add, next, list, problem,
-    element("p", {className: "faint"}, "They fill in ${NAME} in the stack's compose files. Their values are not shown."),
+    element("p", {className: "faint"}, "They fill in ${NAME} in the stack's compose files, and override the lines of .env. Their values are not shown."),
     commandLine(command("stack", "env", "ls", name)))]};
 }
