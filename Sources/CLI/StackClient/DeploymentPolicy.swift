@@ -46,6 +46,8 @@ package struct DeploymentPolicy: Sendable {
     package var looksForCompose = false
     /// Whether a stopped stack stays stopped. Otherwise the deployment starts it.
     package var keepsStopped = false
+    /// Whether tasks are replaced if a file that they bind has been edited since their start.
+    package var deploysEditedFiles: Bool = true
     private(set) var origin = Origin.user
 
     /// - Parameter resolution: nil for the default, which is `always` with ``holdsImages``.

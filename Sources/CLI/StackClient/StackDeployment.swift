@@ -110,7 +110,8 @@ package struct StackDeployment: Sendable {
         var objects = survey.objects
         try await turn.retake(&objects, &journal)
         // The changes of an earlier attempt look like services that were failing before.
-        let former = journal.isContinuation ? FormerState() : try await FormerState(of: images.plan, objects, engine)
+        let former =
+            journal.isContinuation ? FormerState() : try await FormerState(of: images.plan, policy, objects, engine)
         journal.scope.failing = former.failing
         return PreparedDeployment(
             survey: survey.with(images.plan, objects), review: review, images: images.pins, former: former,

@@ -29,17 +29,19 @@ struct FormerState {
     private(set) var facts: [ServiceFacts] = []
     /// The names of the services that were failing, which are no reason for a rollback. Empty if there would be none.
     private(set) var failing: Set<String> = []
+    private(set) var edits: EditedBinds = EditedBinds()
 
     /// The names of the services that count as failing at this time.
     var failures: Set<String> { Set(facts.filter { $0.isFailing(at: LocalTime.now) }.map(\.name)) }
 
     init() {}
 
-    init(of plan: StackPlan, _ objects: StackObjects, _ engine: EngineClient) async throws {
+    init(of plan: StackPlan, _ policy: DeploymentPolicy, _ objects: StackObjects, _ engine: EngineClient) async throws {
         if objects.services(of: plan.name).isEmpty { return }
         do {
             let look = try await StackSnapshot(at: plan.name, engine)
             facts = look.facts(look.requested)
+            if policy.deploysEditedFiles { edits = await EditedBinds(of: plan, look, engine) }
         } catch let failure as CommandFailure where failure.isBlockedByProxy {
             // A preview and `--detach` work through a proxy that passes no tasks.
         }
@@ -71,7 +73,8 @@ extension StackPlanner {
             $0.Spec.Labels?[StackLabels.namespace] == plan.name || names.contains($0.Spec.Name ?? "")
         }
         self.init(
-            stack: plan.name, wanted: services, present: present.map(objects.present), comparison: objects.comparison)
+            stack: plan.name, wanted: services, present: present.map(objects.present).map(former.edits.applied),
+            comparison: objects.comparison)
         (runsJobs, sendsAccounts) = (policy.runsJobs, policy.registry.isSentToNodes)
         (rollsBack, watchesAll, failing) = (plan.rollsBack, policy.onFailure != nil, former.failing)
         acceptsRepairs = policy.onFailure == nil

@@ -48,7 +48,6 @@ struct Rollout {
             }
             if !wait.detach { await notices.reportShortfalls() }
             await notices.reportUnsavedData()
-            await EditedBinds(plan: plan).report(among: deployment.survey.deployed, engine)
             await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
             return .succeeded
         } catch {

@@ -23,7 +23,8 @@ struct RolloutPlanner {
             pruning: deployment.survey.removals.compactMap(\.Spec.Name),
             formerWriters: Set(succession.handovers.map(\.formerName)))
         for (index, step) in result.services.enumerated() {
-            result.services[index].details = HiddenValues.masked(step.details)
+            let details = [step.details, deployment.former.edits.reason(for: step.name) ?? ""].filter { !$0.isEmpty }
+            result.services[index].details = HiddenValues.masked(details.joined(separator: ", "))
             result.services[index].notes = step.notes.map(HiddenValues.masked)
         }
         (result.skipsConditions, result.countsAllFailures) = (policy.wait.detach, journal.scope.isOfCommit)

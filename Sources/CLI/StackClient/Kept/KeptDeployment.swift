@@ -75,7 +75,7 @@ package struct KeptDeployment: Sendable {
         var (former, muted) = (stack, engine)
         former.project.revert(variables, &former.stored)
         muted.output = CommandOutput { _ in }
-        let baseline = try await KeptDeployment(former, muted).deployment
+        let baseline = try await KeptDeployment(former, muted) { $0.deploysEditedFiles = false }.deployment
         let other = try await baseline.preview()
         func fields(_ name: String, in plan: StackPlan) -> [String: String] {
             plan.service(named: name).map { SpecFields(Docker.ServiceSpec($0.spec)) { $0 }.texts } ?? [:]

@@ -25,7 +25,7 @@ struct DryRun {
         try Preflight(survey, engine).checkPruning()
         let (built, awaited) = try await deployment.builder(for: survey.plan).dryRun()
         let images = try await ResolvedImages(of: survey.with(built), awaited: Set(awaited.keys), engine, reporter)
-        former = try await FormerState(of: images.plan, survey.objects, engine)
+        former = try await FormerState(of: images.plan, policy, survey.objects, engine)
         (self.survey, self.engine) = (survey.with(images.plan), engine)
         (folderRefusals, awaitedImages, pins) = (files.folderRefusals, awaited, images.pins)
     }
@@ -164,6 +164,7 @@ struct DryRun {
             let other = spec.mode.isJob ? "runs again (--run-jobs)" : "restarted, because \(step.details)"
             preview.notes.append(cause.map { "restarted, because \($0.service) changes" } ?? other)
         }
+        if let reason = self.former.edits.reason(for: step.name) { preview.notes.append(reason) }
         if let hook = step.hook, !(isStopped && survey.policy.keepsStopped) {
             preview.notes.append("x-pre-deploy runs first: \(hook.title)")
         }

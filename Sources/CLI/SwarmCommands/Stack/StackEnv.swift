@@ -105,7 +105,11 @@ struct StackEnvSet: EngineCommand {
                     + "with its compose files")
         }
         let waiting = try wait.value()
-        let kept = try await KeptDeployment(stack, engine) { ($0.wait, $0.keepsStopped) = (waiting, true) }
+        let kept = try await KeptDeployment(stack, engine) { policy in
+            policy.wait = waiting
+            policy.keepsStopped = true
+            policy.deploysEditedFiles = false
+        }
         HiddenValues.hide(kept.hidden)
         let review = try await kept.review()
         for line in review.lines where !wait.quiet { Console.line(line) }

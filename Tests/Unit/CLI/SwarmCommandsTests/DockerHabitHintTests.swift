@@ -6,7 +6,7 @@ import Testing
 
 @testable import StackClient
 
-/// The hints on ranges and bound files, which need the cluster's answers.
+/// The hints on ranges, which need the cluster's answers.
 @Suite struct DockerHabitHintTests {
     private func plan(_ keys: String, rest: String = "") throws -> StackPlan {
         let text = "services:\n  web: {image: i, \(keys)}\n\(rest)"
@@ -43,19 +43,5 @@ import Testing
         #expect(try plan(keys).hintsOnRanges(among: ingress).count == 1)
         #expect(try plan(keys, rest: declared).hintsOnRanges(among: ingress).isEmpty)
         #expect(try plan(keys).hintsOnRanges(among: [network("ingress", "172.20.0.0/20")]).isEmpty)
-    }
-
-    @Test(arguments: [
-        ("/srv/a.json:/a:ro", false, true), ("/srv/a.json:/a", true, true), ("/srv/a.json:/a", false, false),
-        ("/srv/a.conf:/a", false, true), ("/srv/Caddyfile:/etc/Caddyfile", false, true),
-        ("/srv/state:/a", false, false),
-        ("/srv/a.log:/a:ro", false, false), ("/var/log/syslog:/a:ro", true, false), ("/shared/a:/a:ro", false, false),
-    ])
-    func aChangedFileIsNamedUnlessProgramsWriteIt(volume: String, isReplaced: Bool, isNamed: Bool) throws {
-        let plan = try plan("volumes: ['\(volume)']", rest: "  writer: {image: i, volumes: ['/shared:/data']}")
-        let (spec, parts) = (plan.services[0].spec, volume.split(separator: ":").map(String.init))
-        let hint = EditedBinds(plan: plan).hint(for: spec, [.init(Destination: parts[1], Replaced: isReplaced)])
-        #expect((hint != nil) == isNamed)
-        if let hint { #expect(hint.contains(parts[0]) && hint.hasSuffix("`swarmctl service update --force app_web`")) }
     }
 }
