@@ -7,8 +7,15 @@ enum PassedSignals {
     /// The child's PID. It is atomic because the signal handler reads it, and a lock-free load is async-signal-safe.
     private static let child = Atomic<pid_t>(0)
 
-    /// Starts the child and forwards the signals to it from then on.
-    static func pass(toChild start: () throws -> pid_t) throws -> pid_t {
+    /// Starts the child, and forwards the signals to it until `wait` returns. They then act as before.
+    static func pass(toChild start: () throws -> pid_t, until wait: (pid_t) -> Int32) throws -> Int32 {
+        var formerActions = [sigaction](repeating: sigaction(), count: numbers.count)
+        for (index, number) in numbers.enumerated() { sigaction(number, nil, &formerActions[index]) }
+        defer { for (index, number) in numbers.enumerated() { sigaction(number, &formerActions[index], nil) } }
+        return wait(try forward(toChild: start))
+    }
+
+    private static func forward(toChild start: () throws -> pid_t) throws -> pid_t {
         var (passed, mask) = (sigset_t(), sigset_t())
         sigemptyset(&passed)
         for number in numbers { sigaddset(&passed, number) }

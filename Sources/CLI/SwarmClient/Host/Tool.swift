@@ -41,8 +41,7 @@ package enum Tool {
 
     /// Runs a tool with this process's own terminal and signals, and returns its exit code.
     package static func passThrough(_ arguments: [String]) throws -> Int32 {
-        let pid = try PassedSignals.pass { try spawn(arguments, stdin: 0, stdout: 1, stderr: 2) }
-        return waitForEnd(pid)
+        try PassedSignals.pass(toChild: { try spawn(arguments, stdin: 0, stdout: 1, stderr: 2) }, until: waitForEnd)
     }
 
     /// Starts a program in a new session, with its output appended to a file.

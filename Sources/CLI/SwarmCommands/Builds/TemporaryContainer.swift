@@ -10,13 +10,13 @@ struct TemporaryContainer {
 
     init(_ definition: Docker.ContainerCreate, _ engine: EngineClient) async throws {
         // Catch signals first, so that none can terminate the process between creation and removal.
-        let signals = await ProcessSignals([SIGHUP, SIGINT, SIGTERM])
+        let signals = ProcessSignals([SIGHUP, SIGINT, SIGTERM])
         let created = try await engine.post(
             ["containers", "create"], [], definition, as: Docker.ContainerCreated.self)
         let path = ["containers", created.Id]
         self.path = path
         self.engine = engine
-        // Runs until the process exits, because nothing else handles these signals from now on.
+        // Runs until the process exits.
         Task {
             var isLeaving = false
             for await number in signals.numbers {

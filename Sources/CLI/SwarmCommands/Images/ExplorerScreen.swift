@@ -15,7 +15,7 @@ enum ExplorerScreen {
 
     static func show(_ image: ImageContents) async throws {
         let input = try InputReader()
-        let signals = await ProcessSignals([SIGWINCH, SIGTERM, SIGHUP, SIGINT])
+        let signals = ProcessSignals([SIGWINCH, SIGTERM, SIGHUP, SIGINT])
         let (events, source) = AsyncStream.makeStream(of: Event.self)
         try LocalTerminal.makeRaw()
         // Switch to the alternate screen, hide the cursor, and disable line wrapping.

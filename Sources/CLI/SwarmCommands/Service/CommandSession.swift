@@ -51,7 +51,7 @@ struct CommandSession: Sendable {
         var target = SignalForwarder.Target(
             engine: engine, resizing: slot.path("resize"), signalling: slot.path("kill"))
         target.abandon = { await remove() }
-        let signals = await SignalForwarder(target, hasTerminal: hasTerminal && LocalTerminal.isInput)
+        let signals = SignalForwarder(target, hasTerminal: hasTerminal && LocalTerminal.isInput)
         defer { withExtendedLifetime(signals) {} }
         let container = try await awaitContainer()
         target.resizing = container.path("resize")

@@ -4,7 +4,7 @@ import Synchronization
 
 /// On SIGINT or SIGTERM, prints the command's progress and exits without undoing anything.
 package final class CommandInterruption: Sendable {
-    private let task: Task<Void, Never>
+    private let signals: ProcessSignals
     private static let describe = Mutex<(@Sendable () -> String)?>(nil)
 
     /// The progress of this process's command, which is also printed when the command loses its daemon.
@@ -17,8 +17,9 @@ package final class CommandInterruption: Sendable {
     ///   - text: describes the progress.
     package init(farewell: (@Sendable () async -> Void)? = nil, _ text: @escaping @Sendable () -> String) async {
         CommandInterruption.describe.withLock { $0 = text }
-        let signals = await ProcessSignals([SIGINT, SIGTERM])
-        task = Task {
+        let signals = ProcessSignals([SIGINT, SIGTERM])
+        self.signals = signals
+        Task {
             for await number in signals.numbers {
                 // The cursor may be at the end of a progress line.
                 if Console.isTerminal { Console.line("") }
@@ -37,5 +38,6 @@ package final class CommandInterruption: Sendable {
         }
     }
 
-    package func end() { task.cancel() }
+    /// Gives the signals their former actions back.
+    package func end() { signals.end() }
 }

@@ -19,7 +19,7 @@ struct AttachedContainer {
     func run(until condition: String, start: () async throws -> Void) async throws -> Int32? {
         let target = SignalForwarder.Target(
             engine: engine, resizing: name.path("resize"), signalling: passesSignals ? name.path("kill") : nil)
-        let signals = await SignalForwarder(target, hasTerminal: hasTerminal && LocalTerminal.isInput)
+        let signals = SignalForwarder(target, hasTerminal: hasTerminal && LocalTerminal.isInput)
         defer { withExtendedLifetime(signals) {} }
         let query = [("stream", "1")] + streams.sorted().map { ($0, "1") }
         return try await engine.hijack("POST", name.path("attach"), query) { connection in

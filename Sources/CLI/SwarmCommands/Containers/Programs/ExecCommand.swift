@@ -61,7 +61,7 @@ struct ExecCommand: ProgramCommand {
             return
         }
         let target = SignalForwarder.Target(engine: engine, resizing: ["exec", id, "resize"], signalling: nil)
-        let signals = await SignalForwarder(target, hasTerminal: tty && LocalTerminal.isInput)
+        let signals = SignalForwarder(target, hasTerminal: tty && LocalTerminal.isInput)
         defer { withExtendedLifetime(signals) {} }
         let copying = ClientStreams(
             hasFrames: !tty, input: interactive, output: true, detachKeys: tty ? keys : nil)

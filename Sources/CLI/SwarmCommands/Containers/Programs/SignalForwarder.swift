@@ -13,13 +13,14 @@ final class SignalForwarder: Sendable {
         var abandon: (@Sendable () async -> Void)?
     }
 
+    private let signals: ProcessSignals
     private let task: Task<Void, Never>
 
-    /// Returns once the signal handlers are installed.
-    init(_ target: Target, hasTerminal: Bool) async {
+    init(_ target: Target, hasTerminal: Bool) {
         var caught = hasTerminal ? [SIGWINCH, SIGCONT] : []
         if hasTerminal || target.signalling != nil { caught += ProcessSignals.forwarded }
-        let signals = await ProcessSignals(caught)
+        let signals = ProcessSignals(caught)
+        self.signals = signals
         task = Task {
             var interrupts = 0
             for await number in signals.numbers {
@@ -38,7 +39,10 @@ final class SignalForwarder: Sendable {
         }
     }
 
-    deinit { task.cancel() }
+    deinit {
+        signals.end()
+        task.cancel()
+    }
 
     /// Sends the terminal's size to the program.
     static func resize(_ target: Target) async {

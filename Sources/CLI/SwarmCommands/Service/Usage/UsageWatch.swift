@@ -27,7 +27,7 @@ struct UsageWatch: Sendable {
     ///   - keys: the keyboard input; nil disables keys.
     func run(isRepeated: Bool, keys: InputReader? = nil) async throws {
         var (usage, view, hasLooked) = (ClusterUsage(), view, false)
-        let signals = keys == nil ? nil : await ProcessSignals([SIGTERM, SIGHUP])
+        let signals = keys == nil ? nil : ProcessSignals([SIGTERM, SIGHUP])
         try await withThrowingTaskGroup(of: Event.self) { group in
             defer { group.cancelAll() }
             group.addTask { try await look() }
