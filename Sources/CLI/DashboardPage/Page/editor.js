@@ -168,9 +168,13 @@ function variableFields(given = {}) {
   const part = element("section", {className: "card", ariaLabel: "Variables", hidden: true}, element("h2", {}, "Variables"), needed, folded,
     element("p", {className: "faint"}, "The deployment stores these values, and they are not shown again."));
   return Object.assign(part, {
-    show(variables, stored) {
+    show(variables, stored, dotEnv) {
+      // A filled field overrides its line, so that pasting an example's .env does not replace a generated password.
+      const lines = [...dotEnv.matchAll(/^\s*(?:export\s+)?([\w.-]+)\s*[=:]/gm)].map(line => line[1]);
+      const overriding = lines.filter(name => fields.get(name)?.input.value);
       // A template's env files may use variables too.
-      const others = Object.keys(given).filter(name => !variables.some(known => known.name === name)).map(name => ({name}));
+      const others = [...new Set([...Object.keys(given), ...overriding])]
+        .filter(name => !variables.some(known => known.name === name)).map(name => ({name}));
       const rows = [...variables, ...others].map(({name, fallback}) => {
         const node = fields.get(name) ?? fields.set(name, fieldOf(name)).get(name), isStored = stored.includes(name) && !node.isSent;
         // A value that was meant for a new stack must not replace the password of the stack that is now named.

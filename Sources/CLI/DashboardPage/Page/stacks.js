@@ -66,7 +66,7 @@ function deployView(closed, edited = "") {
     try {
       const answer = await (await post("editor/outline", asked, closed)).json();
       if (!isCurrent()) return;
-      variables.show(answer.outline.variables, [...answer.stored, ...keptValues]);
+      variables.show(answer.outline.variables, [...answer.stored, ...keptValues], asked.dotEnv);
       domain.show(answer.outline.services);
       files.suggest(answer.outline.files);
     } catch (error) { if (isCurrent()) files.mark(error.message); }
