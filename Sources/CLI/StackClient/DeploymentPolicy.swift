@@ -48,6 +48,8 @@ package struct DeploymentPolicy: Sendable {
     package var keepsStopped = false
     /// Whether tasks are replaced if a file that they bind has been edited since their start.
     package var deploysEditedFiles: Bool = true
+    /// Whether the stack loses its kept files although no service changes, as `--keep-files=false` asks.
+    package var removesKeptFiles: Bool = false
     private(set) var origin = Origin.user
 
     /// - Parameter resolution: nil for the default, which is `always` with ``holdsImages``.

@@ -27,6 +27,9 @@ enum KeptFileRoute: SubjectRoute {
         case .read(let name):
             let number = try exchange.revisionNumber("revision")
             return try Reply.json(try api.files(ofStack: name, at: number, in: try await api.managerTables()))
+        case .remove(let name) where exchange.query.flag("current"):
+            try await api.write { api.changes(forgettingFilesOf: name, in: $0) }
+            return Reply.empty(.noContent)
         case .remove(let name):
             try await api.write { tables in
                 guard let last = tables.lastFiles(ofStack: name) else {
@@ -58,6 +61,20 @@ extension EngineAPI {
         view.Version = ([files.id.description] + since + files.replacedValues).joined(separator: " ")
         view.Files = KeptFiles(written)
         return view
+    }
+
+    /// The changes by which the stack's revisions lose its current files. Files of an earlier deployment stay, and so
+    /// do those that a later deployment than the caller's may have brought.
+    fileprivate func changes(forgettingFilesOf stack: String, in tables: ClusterTables) -> [Change] {
+        let history = RevisionHistory(ofStack: stack, in: tables, now: cluster.now())
+        guard let current = history.entries.last?.files, current.standing != .outdated else { return [] }
+        let later = tables.deployments(ofStack: stack).drop { $0.id.description != deploymentID }
+        if later.contains(where: { $0.files?.id == current.id }) { return [] }
+        return tables.revisions(of: .stack(stack)).filter { $0.files?.id == current.id }.map { revision in
+            var revision = revision
+            revision.files = nil
+            return .update(.revision(revision), bySpec: false)
+        }
     }
 
     /// Stores a plan's files, unless the stack has them already. Files that cannot be stored fail no deployment.

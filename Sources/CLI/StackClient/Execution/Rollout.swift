@@ -36,6 +36,7 @@ struct Rollout {
     {
         do {
             let (steps, monitor) = try await apply(&journal)
+            if deployment.policy.removesKeptFiles { try await engine.removeCurrentFiles(ofStack: plan.name) }
             if !journal.rollsBack { try await ending.finish(&journal) }
             recorder.enter(.watching)
             recorder.mark(.watch, "", .running)

@@ -49,6 +49,15 @@ extension EngineClient {
         }
     }
 
+    /// Has the managers forget the files of the stack's newest revision.
+    func removeCurrentFiles(ofStack name: String) async throws {
+        do {
+            try await send("DELETE", ["stacks", name, "files"], [("current", "1")])
+        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
+            // The leader runs the last release, or no files have passed this proxy.
+        }
+    }
+
     /// The hooks and conditions of the stack's services; empty if the cluster keeps no revisions.
     package func procedures(ofStack name: String) async throws -> [ServiceProcedure] {
         do {

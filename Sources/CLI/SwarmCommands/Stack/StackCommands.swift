@@ -99,6 +99,7 @@ struct StackDeploy: EngineCommand {
         if !keepFiles { plan.kept = nil }
         var policy = await target.policy(for: plan, files, registry, engine)
         (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
+        policy.removesKeptFiles = !keepFiles
         if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }
         let deployment = StackDeployment(plan, policy, engine)
         if dryRun {
