@@ -63,11 +63,14 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         let leftovers = stack.storedValues.keys.filter { app.variables[$0] == nil }
         if !resumes {
             try app.checkChoices()
+            if stack.exportNotes != nil, !stack.storedValues.isEmpty {
+                Console.warning("the variables that an earlier attempt has stored for stack \(app.name) get new values")
+            }
             (stack.project, stack.storedValues) = (Application.project(app.compose, app.files), app.variables)
         }
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
         (policy.wait, policy.registry) = (try wait.value(), registry.choice)
-        var kept = try await KeptDeployment(stack, engine) { $0 = policy }
+        let kept = try await KeptDeployment(stack, engine) { $0 = policy }
         let plan = kept.deployment.plan
         let hosts = resumes ? Set(plan.services.flatMap(\.spec.httpClaims).map(\.host.description)) : app.hosts
         let access = HostAccess.of(plan, hosts: hosts, try await kept.deployment.findingsForDeployers())
@@ -82,21 +85,25 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         guard try yes || Console.confirms("Install it as stack \(app.name)? [y/N] ") else {
             throw CommandFailure("nothing was installed")
         }
-        if !resumes {
+        var hasStored = false
+        // It runs in the stack's turn, so it never replaces the variables of an installation that is under way.
+        func storeVariables() async throws {
             // Somebody may have taken the name while the user was reading.
             guard try await !app.hasLeftData(engine) else {
                 throw CommandFailure("stack \(app.name) has changed: try again")
             }
             _ = try await engine.storeVariables(ofStack: app.name, setting: app.variables, removing: leftovers)
-            var current = try await KeptStack(app.name, engine)
-            current.project = stack.project
-            kept = try await KeptDeployment(current, engine) { $0 = policy }
+            hasStored = true
             app.doorLogin.forEach(Console.row)
         }
-        do { try await kept.deployment.runInterruptibly { await kept.run() } } catch let error as CommandFailure {
+        do {
+            try await kept.deployment.runInterruptibly {
+                resumes ? await kept.run() : await kept.deployment.run(confirm: storeVariables)
+            }
+        } catch let error as CommandFailure {
             // Passwords that no data depends on would only be in the way of the next attempt.
             let now = error.isLeftToLeader || error.disconnection != nil ? nil : try? await KeptStack(app.name, engine)
-            if let now, !now.hasServices, now.exportNotes != nil {
+            if hasStored, let now, !now.hasServices, now.exportNotes != nil {
                 _ = try? await engine.storeVariables(
                     ofStack: app.name, setting: [:], removing: Array(app.variables.keys))
             }

@@ -164,7 +164,9 @@ package struct Application {
         let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
             .filter { own.contains($0) || $0.hasPrefix(name + VolumeName.folderInfix) }
         if isSame { return !volumes.isEmpty || !hostAccess.isEmpty }
-        if volumes.isEmpty, stack.exportNotes != nil, !stack.view.Withheld, stack.storedValues.isEmpty { return false }
+        // An installation that is killed before its first service leaves its variables, on which no data depends.
+        let hasForeignValues = !stack.storedValues.isEmpty && Set(stack.storedValues.keys) != Set(variables.keys)
+        if volumes.isEmpty, stack.exportNotes != nil, !stack.view.Withheld, !hasForeignValues { return false }
         let remedy =
             volumes.isEmpty ? "stack env rm --all \(name)" : "volume rm " + Set(volumes).sorted().joined(separator: " ")
         throw CommandFailure(
