@@ -150,6 +150,7 @@ public struct ComposeLoader: Sendable {
             if root.isNull { root.content = .map([]) }
         }
         reader.webDefaults.show(in: &root)
+        try OptionalDependencies.drop(on: project.disabled, in: &root)
         try ComposeSpelling.complete(&root, from: loader.environment)
         try InlinedFiles.inline(in: &root, from: plan, except: reader.diagnostics.unreadFiles)
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
@@ -163,6 +164,7 @@ public struct ComposeLoader: Sendable {
         let project = try loader.project(files)
         var root = project.root.element
         if root.isNull { root.content = .map([]) }
+        try OptionalDependencies.drop(on: project.disabled, in: &root)
         return MergedFiles(text: KeptVariables.restored(root.yaml), warnings: project.diagnostics.warnings)
     }
 
