@@ -157,6 +157,8 @@ public struct ServicePlan: Hashable, Sendable {
     /// See ``ServiceProcedure/appliesUserNamespace``.
     public var appliesUserNamespace = true
     public var appliesStartSteps = true
+    /// Why its `pre_start` cannot run; nil if it can, or if it has none.
+    public var startStepFault: String?
     /// Whether its `x-egress` comes from the edition.
     public var hasDefaultEgress = false
     /// The values of the stored variables that it uses.

@@ -293,6 +293,7 @@ extension ServiceReader {
     mutating func readStartSteps() throws(ComposeError) {
         guard let field = service.written("pre_start"), !field.isNullOrEmpty else { return }
         func ignore(because reason: String) {
+            startStepFault = reason
             let advice =
                 "write x-pre-deploy, or for another user a service that it awaits with service_completed_successfully"
             stack.diagnostics.unsupported(field, advice: ": \(reason); \(advice)")

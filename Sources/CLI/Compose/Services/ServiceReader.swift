@@ -23,6 +23,7 @@ struct ServiceReader {
     /// The targets of the mounts with `x-backup: false`, also that of their volume.
     var unsavedTargets: Set<String> = []
     var savedTargets: Set<String> = []
+    var startStepFault: String?
 
     init(stack: StackReader, service: Field) {
         self.stack = stack
@@ -80,7 +81,8 @@ struct ServiceReader {
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
             choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
             statesRestart: (service["restart"] ?? service["deploy"]?["restart_policy"]) != nil,
-            relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
+            startStepFault: startStepFault, relativeBinds: relativeBinds.values.sorted { $0.target < $1.target },
+            createdBinds: shortBinds,
             containerName: containerName, lookupName: lookupName,
             linkedServices: stack.links.filter { $0.service == service.key }.map(\.other),
             exposedPorts: exposed)
