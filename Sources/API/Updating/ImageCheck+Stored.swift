@@ -47,7 +47,7 @@ extension ImageUpdates {
     public mutating func request(
         _ names: [String], ofStack stack: String, by caller: Caller, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> [String] {
-        let all = WatchedImage.all(in: tables) { $0.stack == stack }
+        let all = tables.services(ofStack: stack).compactMap { WatchedImage($0, in: tables, isNamed: true) }
         if names.isEmpty { throw Failure(.invalidArgument, "service: name at least one") }
         var chosen: Set<String> = []
         for name in names {

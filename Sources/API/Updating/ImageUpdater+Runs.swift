@@ -114,6 +114,6 @@ extension ImageUpdateRun {
     func images(in tables: ClusterTables) -> [WatchedImage] {
         services.compactMap(tables.service(named:)).filter {
             $0.spec.stack == stack && (!isScheduled || $0.spec.labels[ImageUpdates.label] != nil)
-        }.compactMap { WatchedImage($0, in: tables) }
+        }.compactMap { WatchedImage($0, in: tables, isNamed: !isScheduled) }
     }
 }

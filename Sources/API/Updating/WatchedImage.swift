@@ -42,7 +42,9 @@ public struct WatchedImage: Sendable {
     private var doubt: String?
 
     /// Nil for a preview, and for the temporary job of a hook or command.
-    public init?(_ service: Service, in tables: ClusterTables) {
+    ///
+    /// - Parameter isNamed: whether a user has asked for its update, which it then gets even if it has no digest.
+    public init?(_ service: Service, in tables: ClusterTables, isNamed: Bool = false) {
         let (spec, container) = (service.spec, service.spec.task.container)
         let source = spec.stack.flatMap { tables.stack(named: $0) }?.source
         guard !spec.isHook, !service.isCommand, source?.previewOf.isEmpty != false else { return nil }
@@ -73,14 +75,15 @@ public struct WatchedImage: Sendable {
             spec.labels[ServiceSpec.buildLabel] != nil
             || HostlessImageName(container.image).map { tables.cluster?.hasImages(of: $0.repository) == true } == true
         let isUnfinished = service.update.map { $0.state != .completed && $0.state != .rollbackCompleted } ?? false
+        let isResolvable = running.digest != nil || isNamed
         let facts: [(ImageHold, Bool)] = [
-            (.built, isBuilt), (.unresolved, running.digest == nil), (.pinned, isPinned),
+            (.built, isBuilt), (.unresolved, !isResolvable), (.pinned, isPinned),
             (.stackless, spec.stack == nil), (.stopped, spec.mode == .replicated(0)),
             (.stackStopped, tables.isStopped(service)),
             (.maintenance, tables.maintenance(ofStack: spec.stack) != nil), (.unfinished, isUnfinished),
         ]
         firstHold = facts.first { $0.1 }?.0
-        isChecked = !isBuilt && running.digest != nil && (hasTag || !isPinned)
+        isChecked = !isBuilt && isResolvable && (hasTag || !isPinned)
     }
 
     /// Sorted by name.

@@ -180,6 +180,14 @@ import Testing
         #expect(world.log.isEmpty && world.asked.allSatisfy { $0.image == Self.web })
     }
 
+    @Test mutating func `A service without a digest is updated if a user names it`() throws {
+        try world.add("loose", schedule: nil) { $0.task.container.image = Self.web }
+        world.digests[Self.web] = "two"
+        try world.request(["loose"])
+        try world.pass(seconds: 70)
+        #expect(world.running("shop_loose") == "two", "\(world.story)")
+    }
+
     @Test mutating func `A label that is no schedule is not shown as one`() throws {
         try world.add("bad", schedule: "0 4 * *")
         try world.add("good", schedule: "0 4 * * 0")
