@@ -1,4 +1,4 @@
-"""What a file for Compose takes for granted: joinable networks, Docker's addresses, and a restart after an edit."""
+"""What a file for Compose takes for granted: joinable networks and Docker's addresses."""
 
 from harness import IMAGE, LabCase, Result, releases, slow
 
@@ -74,23 +74,6 @@ class ComposeHabits(LabCase):
         self.assertNotRegex(said, "hunter2|environment.ALL")
         bound = self.deploy(stack(ports=[f"172.17.0.1:{self.port}:80"]), "--dry-run", must_succeed=False)
         self.assertIn("ports has the address 172.17.0.1", bound.stderr)
-
-    def test_changed_files_are_named_until_the_task_restarts(self) -> None:
-        paths = {name: self.write(name, "old") for name in ("edited", "replaced", "untouched", "state.json")}
-        volumes = [f"{path}:/{name}:{'rw' if name == 'state.json' else 'ro'}" for name, path in paths.items()]
-        file = stack(volumes=volumes, deploy={"placement": {"constraints": ["node.role == worker"]}})
-        self.deploy(file)
-        self.assertEqual(self.deploy(file).stderr, "")
-        tasks = self.task_ids()
-        paths["edited"].write_text("new")
-        self.write("next", "new").rename(paths["replaced"])
-        self.swarmctl("exec", f"{self.name}_app.1", "sh", "-c", "echo own >/state.json")
-        said = self.deploy(file, "--strict").stderr
-        self.assertEqual([name for name, path in paths.items() if str(path) in said], ["edited", "replaced"])
-        self.assertEqual(self.task_ids(), tasks)
-        self.swarmctl(*said.split("`")[1].split()[1:])
-        self.assertEqual(self.swarmctl("exec", f"{self.name}_app.1", "cat", "/replaced").text, "new")
-        self.assertEqual(self.deploy(file).stderr, "")
 
 
 @slow

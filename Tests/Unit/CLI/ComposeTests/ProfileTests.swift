@@ -39,4 +39,18 @@ import Testing
         let printed = try loader.merge(composeFiles([text])).text
         #expect(try load(printed).services.map(\.key) == ["debug", "web"])
     }
+
+    @Test func printedConfigHasNoOptionalDependencyOnAnInactiveService() throws {
+        let text = """
+            services:
+              web: {image: web, depends_on: {debug: {required: false}, db: {required: false}}}
+              db: {image: db, depends_on: [debug], x-swarm-depends-on: {debug: {required: false}}}
+              debug: {image: tool, profiles: [tools]}
+            """
+        let files = composeFiles([text])
+        for printed in [try loader().merge(files).text, try loader().mergeKeepingVariables(files).text] {
+            #expect(!printed.contains("debug") && printed.ranges(of: "depends").count == 1, "\(printed)")
+            #expect(try load(printed).services.map { $0.dependencies.map(\.service) } == [[], ["db"]])
+        }
+    }
 }
