@@ -27,8 +27,10 @@ package struct DeploymentPolicy: Sendable {
     }
 
     let resolution: ImageResolution
-    /// Whether a service with data may keep its image although its tag has moved. False if a resolution was asked for.
+    /// Whether a service with data may keep its image although its tag has moved. False if `always` was asked for.
     let holdsImages: Bool
+    /// Whether the files differ from the deployed ones, for ``HeldImages``; nil if the services' specs decide that.
+    package var changesFiles: Bool?
     /// Whether services and objects that the files lack are removed.
     let prunes: Bool
     package var wait = Waiting()
@@ -55,7 +57,7 @@ package struct DeploymentPolicy: Sendable {
     /// - Parameter resolution: nil for the default, which is `always` with ``holdsImages``.
     package init(resolution: ImageResolution?, prunes: Bool) {
         self.resolution = resolution ?? .always
-        self.holdsImages = resolution == nil
+        self.holdsImages = resolution != .always
         self.prunes = prunes
     }
 

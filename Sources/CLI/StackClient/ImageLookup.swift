@@ -28,6 +28,14 @@ package struct ImageLookup {
         case refused(String)
         /// The registry does not respond.
         case silent(String)
+
+        /// Whether the registry has said that the caller gets no such image.
+        var isUnavailable: Bool {
+            switch self {
+            case .denied, .missing: true
+            case .found, .refused, .silent: false
+            }
+        }
     }
 
     var engine: EngineClient
@@ -68,8 +76,18 @@ package struct ImageLookup {
         return Dictionary(zip(questions.map(\.image), answers)) { $1 }
     }
 
-    func answer(to question: Question, isOfCluster: Bool = false) async -> Answer {
+    /// Whether an image that a lookup has found was built or loaded here, or needs an account. Its tag then moves when
+    /// the user means it to, and not when a stranger publishes a release.
+    func isMovedByUser(_ image: String) async -> Bool {
+        let question = Question(image: image, headers: [])
+        if HostlessImageName(image) != nil, case .found = await answer(to: question, isOfCluster: true) { return true }
+        return await answer(to: question, isAnonymous: true).isUnavailable
+    }
+
+    /// - Parameter isAnonymous: whether the managers use none of their accounts.
+    func answer(to question: Question, isOfCluster: Bool = false, isAnonymous: Bool = false) async -> Answer {
         var query = isOfCluster ? [("registry", "cluster")] : []
+        if isAnonymous { query.append(("anonymous", "true")) }
         if let service = question.service { query.append(("service", service)) }
         do {
             let response = try await engine.answer(

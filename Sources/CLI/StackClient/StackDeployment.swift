@@ -122,7 +122,9 @@ package struct StackDeployment: Sendable {
     func provideImages(_ survey: StackSurvey, _ files: StagedFiles) async throws -> ResolvedImages {
         let built = try await builder(for: survey.plan).build(among: survey.objects)
         try await files.shipment?.push(engine, reporter)
-        return try await ResolvedImages(of: survey.with(built), known: command?.images ?? [:], engine, reporter)
+        let images = try await ResolvedImages(of: survey.with(built), known: command?.images ?? [:], engine)
+        images.notes.forEach(reporter.say)
+        return images
     }
 
     func builder(for plan: StackPlan) -> StackBuilder {

@@ -12,19 +12,22 @@ struct DryRun {
     /// A note for each service whose image must be built or pushed first.
     private let awaitedImages: [String: String]
     private let pins: [String: PinnedImage]
+    private let heldImages: [String]
     private let former: FormerState
     private let engine: EngineClient
 
     private var plan: StackPlan { survey.plan }
 
     init(_ deployment: StackDeployment) async throws {
-        let (policy, engine, reporter) = (deployment.policy, deployment.engine, deployment.reporter)
+        let (policy, engine) = (deployment.policy, deployment.engine)
         let files = try await StagedFiles(packing: try await PlacedFolders(deployment.plan, policy, engine), engine)
         let survey = try await StackSurvey(files.plan, policy, engine)
         EnvFileNotice.warnings(survey).forEach(engine.output.warning)
         try Preflight(survey, engine).checkPruning()
         let (built, awaited) = try await deployment.builder(for: survey.plan).dryRun()
-        let images = try await ResolvedImages(of: survey.with(built), awaited: Set(awaited.keys), engine, reporter)
+        let images = try await ResolvedImages(
+            of: survey.with(built), awaited: Set(awaited.keys), isPreview: true, engine)
+        heldImages = images.notes
         former = try await FormerState(of: images.plan, policy, survey.objects, engine)
         (self.survey, self.engine) = (survey.with(images.plan), engine)
         (folderRefusals, awaitedImages, pins) = (files.folderRefusals, awaited, images.pins)
@@ -35,6 +38,7 @@ struct DryRun {
     func preview() async throws -> StackPreview {
         let (prunes, removed) = (survey.policy.prunes, survey.removals)
         var preview = StackPreview(stack: plan.name)
+        preview.heldImages = heldImages
         preview.verdict = survey.verdict?.findings.isEmpty == false ? survey.verdict : nil
         preview.objects = (survey.isDeployer ? [] : try await BackupRepositories.missing(for: plan, engine)).map {
             StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")

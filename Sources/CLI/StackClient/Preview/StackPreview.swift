@@ -58,6 +58,8 @@ package struct StackPreview: Encodable {
     var notices: [String] = []
     /// The refusals that no object's or service's notes contain.
     var refusals: [String] = []
+    /// See ``HeldImages/notes``.
+    var heldImages: [String] = []
     /// Set if the stack's policy refuses the caller a part of the plan.
     var verdict: PolicyVerdict?
 
@@ -94,6 +96,7 @@ package struct StackPreview: Encodable {
         case services = "Services"
         case notices = "Notices"
         case refusals = "Refusals"
+        case heldImages = "HeldImages"
         case notAllowed = "NotAllowed"
     }
 
@@ -105,6 +108,7 @@ package struct StackPreview: Encodable {
         try fields.encode(services, forKey: .services)
         if !notices.isEmpty { try fields.encode(notices, forKey: .notices) }
         if !refusals.isEmpty { try fields.encode(refusals, forKey: .refusals) }
+        if !heldImages.isEmpty { try fields.encode(heldImages, forKey: .heldImages) }
         try fields.encodeIfPresent(verdict?.findings, forKey: .notAllowed)
     }
 }
@@ -115,7 +119,7 @@ extension StackPreview {
     /// The human-readable preview.
     package var lines: [String] {
         guard hasChanges || verdict != nil || !refusals.isEmpty || objects.contains(where: { $0.note != nil }) else {
-            return ["Nothing would change in stack \(stack)."]
+            return ["Nothing would change in stack \(stack)."] + heldImages
         }
         var lines = objects.map { object in
             "\(object.action.sign) \(object.kind) \(object.name)" + (object.note.map { ": " + $0 } ?? "")
@@ -123,6 +127,7 @@ extension StackPreview {
         for service in services where service.action != .none || !service.notes.isEmpty { lines += service.lines }
         let unchanged = services.filter { $0.action == .none && !$0.awaitsImage }.map(\.name)
         if !unchanged.isEmpty { lines.append("Unchanged: " + unchanged.joined(separator: ", ")) }
+        lines += heldImages
         return lines + refusals.map { "The deployment would be refused: \($0)" } + (verdict?.lines ?? [])
     }
 }

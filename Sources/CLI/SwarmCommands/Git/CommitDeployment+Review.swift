@@ -114,8 +114,8 @@ extension CommitDeployment {
         return obstacles.isEmpty
     }
 
-    /// Whether a commit that asks for the same as the deployed one has nothing to do: the stack exists, the cluster has
-    /// its built images and shipped files, and no tag has moved.
+    /// Whether a commit that asks for the same as the deployed one has nothing to restore: the stack exists, and the
+    /// cluster has its built images and shipped files.
     func isCurrent(_ review: CommitReview) async -> Bool {
         guard
             review.running.contains(where: { $0.Labels?[ServiceSpec.hookLabel] == nil })
@@ -127,24 +127,7 @@ extension CommitDeployment {
         for digest in Set(mounts.compactMap { Shipment.digest(of: $0, in: repository) }) {
             guard (try? await engine.send("GET", ["v2", repository, "manifests", digest])) != nil else { return false }
         }
-        let tagged = review.plan.services.filter { $0.build == nil && !$0.spec.task.container.image.contains("@") }
-        let answers = await ImageLookup(engine: engine).answers(
-            to: Set(tagged.map(\.spec.task.container.image)).sorted().map {
-                ImageLookup.Question(image: $0, headers: [], service: serviceName(running: $0, in: review))
-            })
-        if let warning = ImageLookup.warning(of: answers) { engine.output.warning(warning) }
-        return tagged.allSatisfy { service in
-            guard case .found(let pinned)? = answers[service.spec.task.container.image] else { return true }
-            let former = (review.committed ?? review.running).first { $0.Name == service.spec.name }
-            return TaggedImage(former?.TaskTemplate?.ContainerSpec?.Image ?? "").digest
-                == TaggedImage(pinned.name).digest
-        }
-    }
-
-    /// A running service whose account at the registry can look the image up.
-    private func serviceName(running image: String, in review: CommitReview) -> String? {
-        review.plan.services.filter { $0.spec.task.container.image == image }.map(\.spec.name)
-            .first { name in review.running.contains { $0.Name == name } }
+        return true
     }
 
     /// Warns of the settings that were changed by hand, and that this commit changes back.

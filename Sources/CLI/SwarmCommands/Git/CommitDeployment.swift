@@ -132,10 +132,15 @@ struct CommitDeployment {
         if !files.isEmpty {
             report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: CommitLimits.inputBytes)
         }
-        if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest,
-            !review.hidden.contains(where: holds), await isCurrent(review),
-            try await !redeploys(review)
+        let isSame = revision == nil && report.Digest != nil && report.Digest == job.Baseline?.Digest
+        let resolution: ImageResolution? = job.TakesNewestImages == true ? .always : nil
+        var policy = DeploymentPolicy.commit(timeout: timeout, resolution: resolution, returningTo: revision)
+        // The specs would show no change when an interrupted commit is repeated.
+        policy.changesFiles = !isSame
+        if isSame, !review.hidden.contains(where: holds), await isCurrent(review),
+            let held = try await heldImages(ifOnlyTheyMoved: review, policy), try await !redeploys(review)
         {
+            held.notes.forEach(engine.output.line)
             for service in plan.services { engine.output.line("Unchanged service \(service.spec.name)") }
             engine.output.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")
             report.Addresses = await addresses(of: plan)
@@ -151,7 +156,6 @@ struct CommitDeployment {
         if revision != nil { review.committed = deployed }
         try await checkLosses(review)
         warnOfChangesByHand(review)
-        let policy = DeploymentPolicy.commit(timeout: timeout, returningTo: revision)
         let reusable = try await StackDeployment(plan, policy, engine).withoutUnsuitableImages(deployed)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(reusable))
         try await checkImages(of: plan, deployed: deployed)
