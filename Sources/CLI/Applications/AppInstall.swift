@@ -69,7 +69,8 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             (stack.project, stack.storedValues) = (Application.project(app.compose, app.files), app.variables)
         }
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
-        (policy.wait, policy.registry) = (try wait.value(), registry.choice)
+        policy.wait = try wait.value()
+        policy.registry = try await registry.limited(to: stack, engine).choice
         let kept = try await KeptDeployment(stack, engine) { $0 = policy }
         let plan = kept.deployment.plan
         let hosts = resumes ? Set(plan.services.flatMap(\.spec.httpClaims).map(\.host.description)) : app.hosts

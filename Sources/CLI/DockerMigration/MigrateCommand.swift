@@ -138,7 +138,7 @@ struct MigrateDocker: EngineCommand {
             .sorted()
         let plan = TakeOverPlan(chosen, sides, moved: moved, splitsNetworks: splitNetworks)
         let concerned = sides.docker.services.filter { stacks.isEmpty || stacks.contains($0.migrationStack) }
-        migration.registry = await registry.limited(to: concerned.map(\.Spec.imageName), built: [], engine)
+        migration.registry = try await registry.limited(to: concerned.map(\.Spec.imageName), built: [], engine)
         if let output { try MigratedFiles(folder: output).write(plan, sides) }
         let objects = ObjectPlan(sides, for: stacks.isEmpty ? nil : plan.services, usesExisting: useExisting)
         if dryRun {

@@ -238,7 +238,18 @@ class Accounts(AccountCase):
         self.assertTrue(got_account(self.other))
 
     def test_username_for_two_private_registries(self) -> None:
-        self.assertEqual(self.deploy_images({"web": self.image, "db": self.other_image}, *WITH_ACCOUNT).status, 0)
+        images = {"web": self.image, "db": self.other_image}
+        self.assertIn("name it with --auth-registry", self.deploy_images(images, *WITH_ACCOUNT).stderr)
+        self.assertEqual((got_account(self.registry), got_account(self.other)), (False, False))
+        both = [f"--auth-registry={registry.host}" for registry in (self.registry, self.other)]
+        self.assertEqual(self.deploy_images(images, *WITH_ACCOUNT, *both).status, 0)
+
+    def test_username_of_an_edit_spares_a_public_registry(self) -> None:
+        self.other.has_public_tokens = True
+        self.deploy_images({"web": self.image, "db": self.other_image}, *WITH_ACCOUNT)
+        editor = "sed -i s/999/998/"
+        self.swarmctl("stack", "edit", "--yes", *WITH_ACCOUNT, self.name, VISUAL=editor, EDITOR=editor, **SECRET)
+        self.assertEqual((got_account(self.registry), got_account(self.other)), (True, False))
 
 
 @slow

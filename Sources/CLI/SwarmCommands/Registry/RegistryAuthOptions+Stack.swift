@@ -1,55 +1,82 @@
 import ClusterModel
 import Compose
+import DockerSchema
 import FoundationEssentials
-import StackClient
+package import StackClient
 package import SwarmClient
 
 extension RegistryAuthOptions {
-    /// These options with `--username` limited to the registries that need an account, if the stack uses several and the
-    /// user has named none.
-    func limited(to plan: StackPlan, _ engine: EngineClient) async -> RegistryAuthOptions {
-        let built: [String] = plan.services.filter { $0.build != nil }.map { $0.spec.task.container.image }
-        var images: [String] = plan.services.map { $0.spec.task.container.image }
-        images += plan.services.compactMap { $0.preDeploy?.image }
-        return await limited(to: images, built: built, engine)
+    private var lacksRegistry: Bool { credentials.username != nil && authRegistry.isEmpty }
+
+    /// See ``limited(to:built:_:)``.
+    package func limited(to stack: KeptStack, _ engine: EngineClient) async throws -> RegistryAuthOptions {
+        guard lacksRegistry else { return self }
+        // The deployment prints the warnings of the files.
+        var muted = engine
+        muted.output = CommandOutput { _ in }
+        return try await limited(to: try await stack.plan(muted).plan, engine)
     }
 
-    package func limited(to images: [String], built: [String], _ engine: EngineClient) async -> RegistryAuthOptions {
-        guard credentials.username != nil, authRegistry.isEmpty else { return self }
-        func registries(_ images: [String]) -> Set<String> { Set(images.map { RegistryAccount.registry(of: $0) }) }
+    /// See ``limited(to:built:_:)``.
+    func limited(to plan: StackPlan, _ engine: EngineClient) async throws -> RegistryAuthOptions {
+        let built: [String] = plan.services.filter { $0.build != nil }.map { $0.spec.task.container.image }
+        var images: [String] = plan.services.compactMap { $0.preDeploy?.image }
+        for container in plan.services.map(\.spec.task.container) {
+            images += [container.image] + container.startSteps.map(\.image).filter { !$0.isEmpty }
+            for case .image(let name) in container.mounts.map(\.source) { images.append(name) }
+        }
+        return try await limited(to: images, built: built, engine)
+    }
+
+    /// These options with `--username` limited to the one registry that needs an account, if the images are at several
+    /// and the user has named none.
+    ///
+    /// - Throws: ``CommandFailure`` if the account could be meant for more than one.
+    package func limited(to images: [String], built: [String], _ engine: EngineClient) async throws
+        -> RegistryAuthOptions
+    {
         let pulled: [String] = withRegistryAuth ? Set(images).subtracting(built).sorted() : []
-        guard registries(built + pulled).count > 1 else { return self }
+        let all = Self.registries(of: built + pulled)
+        guard lacksRegistry, all.count > 1 else { return self }
         // A name without a slash is one of Docker Hub's public library, or exists only on the nodes.
         let questions = pulled.filter { $0.contains("/") }.map { ImageLookup.Question(image: $0, headers: []) }
-        var closed = built.filter { RegistryAccount.namesRegistry($0) }
-        var unreadable: [String] = []
+        var closed: [String] = []
+        var unanswered: [String] = []
         for (image, answer) in await ImageLookup(engine: engine).answers(to: questions) {
             switch answer {
             case .found: break
-            case .denied: closed.append(image)
-            case .missing, .refused, .silent: unreadable.append(image)
+            // Some registries hide private images behind 404.
+            case .denied, .missing: closed.append(image)
+            case .refused, .silent: unanswered.append(image)
             }
         }
-        // Some registries hide private images behind 404, and some are reachable only for the workers.
-        let noneAsks = closed.isEmpty
-        if noneAsks { closed = unreadable }
-        var chosen = registries(closed)
-        if chosen.count != 1 || noneAsks {
-            // Docker Hub also refuses the names of images that exist only on the nodes.
-            chosen.remove(RegistryLogin.hub)
-            let served = await readableByOtherLogins(closed.filter { pulled.contains($0) }, engine)
-            let unserved = chosen.intersection(registries(closed.filter { !served.contains($0) }))
+        // The managers have used their own logins for the lookups. Only an administrator may list those.
+        let logins = (try? await engine.get(["registries"], as: [Docker.RegistryLogin].self)) ?? []
+        let known = all.intersection(logins.filter { $0.Username == credentials.username }.map(\.Registry))
+        let others = known.union(Self.registries(of: built.filter(RegistryAccount.namesRegistry) + unanswered))
+        var chosen = others.union(Self.registries(of: closed))
+        if chosen.count > 1 {
+            let served = await readableByOtherLogins(closed, engine)
+            let unserved = others.union(Self.registries(of: closed.filter { !served.contains($0) }))
             if !unserved.isEmpty { chosen = unserved }
-            let names = chosen.isEmpty ? "none of them" : chosen.sorted().joined(separator: " and ")
-            Console.warning(
-                "the stack uses several registries, and the account of --username goes to \(names): name its registry "
-                    + "with --auth-registry")
+        }
+        guard chosen.count <= 1, unanswered.isEmpty else {
+            throw CommandFailure(
+                "the password was not sent, because it is unclear which registry the account of --username is for: name "
+                    + "it with --auth-registry. The images are at \(all.sorted().joined(separator: " and "))")
         }
         var result = self
         result.authRegistry = chosen.sorted()
-        if chosen.isEmpty { (result.credentials.username, result.withRegistryAuth) = (nil, false) }
+        if chosen.isEmpty {
+            Console.warning(
+                "no registry of the stack asks for the account of --username: name one with --auth-registry")
+            result.credentials.username = nil
+            result.withRegistryAuth = false
+        }
         return result
     }
+
+    private static func registries(of images: [String]) -> Set<String> { Set(images.map(RegistryAccount.registry)) }
 
     /// The images that an account of `docker login` can read, if its name is not that of `--username`.
     private func readableByOtherLogins(_ images: [String], _ engine: EngineClient) async -> Set<String> {

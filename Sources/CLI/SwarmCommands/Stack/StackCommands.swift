@@ -97,7 +97,7 @@ struct StackDeploy: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var plan = try await target.plan(files, engine, strictly: "nothing was deployed", isQuiet: wait.quiet)
         if !keepFiles { plan.kept = nil }
-        var policy = await target.policy(for: plan, files, registry, engine)
+        var policy = try await target.policy(for: plan, files, registry, engine)
         (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
         policy.removesKeptFiles = !keepFiles
         if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }

@@ -31,7 +31,7 @@ struct StackDiff: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let plan = try await target.plan(files, engine, strictly: "nothing was compared")
-        let deployment = StackDeployment(plan, await target.policy(for: plan, files, registry, engine), engine)
+        let deployment = StackDeployment(plan, try await target.policy(for: plan, files, registry, engine), engine)
         let preview = try await deployment.preview()
         try preview.print(asJSON: json)
         if preview.hasChanges { throw ExitCode(2) }
@@ -61,10 +61,10 @@ struct StackTarget: ParsableArguments {
         transform: Pasted.name) var name: String?
 
     func policy(for plan: StackPlan, _ files: ComposeOptions, _ registry: RegistryAuthOptions, _ engine: EngineClient)
-        async -> DeploymentPolicy
+        async throws -> DeploymentPolicy
     {
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: prune)
-        policy.registry = await registry.limited(to: plan, engine).choice
+        policy.registry = try await registry.limited(to: plan, engine).choice
         (policy.isStrict, policy.overrides, policy.looksForCompose) = (files.strict, review.overrides, true)
         return policy
     }

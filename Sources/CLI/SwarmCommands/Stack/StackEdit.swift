@@ -65,7 +65,8 @@ struct StackEdit: EngineCommand {
     private func deploy(_ edit: inout SavedEdit, of name: String, hint: String, _ engine: EngineClient) async throws {
         var stack = try await KeptStack(name, engine)
         try edit.apply(to: &stack.project)
-        let (waiting, choice) = (try wait.value(), registry.choice)
+        let waiting = try wait.value()
+        let choice = try await registry.limited(to: stack, engine).choice
         let kept = try await KeptDeployment(stack, prunes: prune, engine) {
             ($0.wait, $0.registry, $0.overrides) = (waiting, choice, review.overrides)
         }

@@ -83,7 +83,7 @@ struct StackRun: ProgramCommand, WaitingCommand {
             }
         }
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
-        policy.registry = await registry.limited(to: plan, engine).choice
+        policy.registry = try await registry.limited(to: plan, engine).choice
         (policy.wait, policy.buildsAll, policy.isStrict) = (Waiting(limit: limit, quiet: quiet), build, files.strict)
         let job = try await OneOffCommand(plan, policy, engine).create(request, of: key, startsDependencies: !noDeps)
         for warning in job.Warnings ?? [] { Console.warning(warning) }
