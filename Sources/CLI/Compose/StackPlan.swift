@@ -59,6 +59,10 @@ public struct StackPlan: Hashable, Sendable {
     public var kept: KeptProject?
     /// Whether it was read from kept files, whose paths mean nothing on this machine.
     public var isFromKeptFiles = false
+    /// The pairs of the last deployment, if they were read with the files. See ``DataFolders/pairs``.
+    public var formerFolderPairs: [FolderPair]?
+    /// The volumes that give way to another relative path. No task waits for their data.
+    public var replacedVolumes: Set<String> = []
 }
 
 /// A bind whose source is a relative path in the compose file.
@@ -165,6 +169,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var storedValues: [String] = []
     /// Sorted by target.
     public var relativeBinds: [RelativeBind] = []
+    /// The ``RelativeBind/writtenPath`` of each relative bind that has become a volume, by target.
+    public var folderPaths: [String: String] = [:]
     /// The targets of the binds whose missing source is created: those of the short syntax that the stack writes to.
     public var createdBinds: Set<String> = []
     /// Set if `container_name` has added an alias in any of the networks.

@@ -33,10 +33,35 @@ extension KeptProject {
         }
     }
 
+    /// The pairs of the deployment that has left these files.
+    public var folderPairs: [FolderPair] {
+        notes.binds.compactMap { bind in
+            guard case .volume(let name, let subpath)? = bind.home else { return nil }
+            return FolderPair(path: bind.path.written(from: folder), home: FolderHome(volume: name, subpath: subpath))
+        }
+    }
+
+    /// The paths that are known to be folders, as ``name(of:)`` spells them.
+    public var folderNames: [String] { Set(folderPairs.map { name(of: path(of: $0.path)) }).sorted() }
+
+    /// Notes that the missing sources of these names are folders, whatever they are called.
+    public mutating func declareFolders(_ names: [String]) { declaredFolders = Set(names.map(path(of:))) }
+
     /// Gives each relative bind the home that its source, or a folder around it, has had.
     func restoreBinds(in plan: inout StackPlan) {
+        plan.formerFolderPairs = folderPairs
         for (index, service) in plan.services.enumerated() {
             for bind in service.relativeBinds {
+                if notes.isFromBrowser, !notes.binds.contains(where: { $0.path == bind.path && $0.home != nil }),
+                    let place = plan.services[index].relativeBinds.firstIndex(of: bind)
+                {
+                    if declaredFolders.contains(bind.path) {
+                        plan.services[index].relativeBinds[place].keptSource = .emptyFolder
+                    } else if WrittenBind.suggestsFile(path: bind.path, target: bind.target) {
+                        plan.services[index].relativeBinds[place].keptSource = .file
+                        continue
+                    }
+                }
                 let names = bind.path.pathNames
                 func rank(_ other: KeptBind) -> (Int, Int, Int) {
                     (
@@ -54,7 +79,7 @@ extension KeptProject {
                 else { continue }
                 let rest = names.dropFirst(known.path.pathNames.count)
                 var mount = service.spec.task.container.mounts[place]
-                plan.services[index].relativeBinds.removeAll { $0 == bind }
+                plan.services[index].relativeBinds.removeAll { $0.target == bind.target }
                 switch home {
                 case .node(let path, let isCreated):
                     guard case .bind(_, let propagation, let creates) = mount.source else { continue }
@@ -69,6 +94,7 @@ extension KeptProject {
                         source: .volume(name: name, copiesImageContent: !mount.readOnly, definition: definition),
                         target: mount.target, readOnly: mount.readOnly)
                     mount.subpath = (subpath.pathNames + rest).joined(separator: "/")
+                    plan.services[index].folderPaths[mount.target] = bind.writtenPath
                 case .shipped(let image, let subpath):
                     mount = Mount(source: .image(image), target: mount.target, readOnly: true)
                     mount.subpath = subpath

@@ -56,6 +56,8 @@ public struct KeptProject: Hashable, Sendable {
     public var decrypted: [String: [String: String]] = [:]
     /// Whether a deployer has written any of this.
     public var isUntrusted = false
+    /// The bound paths that an editor's user has called folders. They are not stored, because their volumes are.
+    var declaredFolders: Set<String> = []
     /// The ``values`` that override their lines of `.env`, as their stored variables did before ``revert(_:_:)``.
     var revertedLines: Set<String> = []
 

@@ -112,7 +112,9 @@ extension ComposeLoader {
     func absolutePath(_ path: String, from folder: String, of field: Field) throws(ComposeError) -> String {
         guard path == "~" || path.hasPrefix("~/") else { return ProjectFolder.absolute(path, in: folder) }
         guard let home = environment["HOME"], home.hasPrefix("/") else {
-            throw field.error("begins with ~, but the variable HOME is not set")
+            throw field.error(
+                "begins with ~, but the variable HOME is not set: give it an absolute path such as /root, or write "
+                    + "./ in place of ~/")
         }
         return ProjectFolder.absolute(home + path.dropFirst(), in: folder)
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import Primitives
 
 /// Turns the relative binds of files that were written in a browser into configs, because no machine has those files.
@@ -107,6 +108,19 @@ struct WrittenBind {
             isReadOnly = Scalars.bool(item["read_only"]?.element.text ?? "") == true
         }
         guard target.hasPrefix("/") else { return nil }
+    }
+
+    /// Whether a bind's names are so like those of a file that it becomes a folder only if the user says so:
+    /// `app.conf` at either end, or `Caddyfile` or `.htpasswd` at both.
+    static func suggestsFile(path: String, target: String) -> Bool {
+        func hasFileEnding(_ path: String) -> Bool {
+            Mount(source: .bind(path: path, propagation: .rprivate, createsSource: false), target: path).expectsFile
+        }
+        if path.namesFile && target.namesFile || hasFileEnding(path) || hasFileEnding(target) { return true }
+        return [path, target].allSatisfy { end in
+            let name = end.pathNames.last ?? ""
+            return name.hasPrefix(".") || name.first?.isUppercase == true && name.hasSuffix("file")
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 public import ClusterModel
 import Primitives
 
-/// Decides where a plan's bound folders are kept: at their path on a node, or in a volume of the stack. A service keeps
-/// at each target what it has had there, whichever client deploys it. Pure.
+/// Decides where a plan's bound folders are kept: at their path on a node, or in a volume of the stack. A relative
+/// folder's volume depends on its path alone, and a bind of a node stays one, whichever client deploys it. Pure.
 public struct DataFolders {
     /// The source of a relative bind, as the client sees it.
     public enum Source: Sendable { case missing, emptyFolder, folder, file }
@@ -13,6 +13,8 @@ public struct DataFolders {
     public var recorded: [String: [Mount]]?
     /// The names of the cluster's volumes.
     public var volumes: Set<String> = []
+    /// The pairs of earlier deployments; nil if none has stored them.
+    public var pairs: [FolderPair]?
     /// The paths that all nodes have answered to lack.
     public var absent: Set<String> = []
     /// The other paths at which all nodes have answered to have no files.
@@ -31,22 +33,32 @@ public struct DataFolders {
     public init() {}
 
     /// A relative bind of a service.
-    private struct Use {
+    struct Use {
         var service: ServicePlan
         var bind: RelativeBind
         var mount: Mount
+
+        /// The volume that is named after the bind's path.
+        var namedHome: FolderHome { FolderHome(volume: bind.volume) }
     }
 
-    private typealias Home = (volume: String, subpath: String)
+    static func uses(in plan: StackPlan) -> [Use] {
+        plan.services.flatMap { service in
+            service.relativeBinds.compactMap { bind -> Use? in
+                let mount = service.spec.task.container.mounts.first { $0.target == bind.target }
+                return mount.map { Use(service: service, bind: bind, mount: $0) }
+            }
+        }
+    }
 
     /// The mounts that a service has had at a target. A new service may be one that the plan lacks, renamed.
-    private func former(_ service: ServicePlan, _ target: String, in plan: StackPlan, orRenamed: Bool = false)
+    func former(_ service: ServicePlan, _ target: String, in plan: StackPlan, orRenamed: Bool = false)
         -> [Mount]
     {
         func found(_ mounts: [Mount]?) -> [Mount] { (mounts ?? []).filter { $0.target.pathNames == target.pathNames } }
         let name = service.spec.name
         if let mount = found(running[name]).first { return [mount] }
-        let own = found(recorded?[name]).filter { $0.boundPath != nil || $0.folderVolume != nil }
+        let own = found(recorded?[name]).filter { $0.boundPath != nil || $0.folderHome != nil }
         guard own.isEmpty, orRenamed, running[name] == nil else { return own }
         let others = [running, recorded ?? [:]].joined().filter { other in
             !plan.services.contains { $0.spec.name == other.key }
@@ -60,23 +72,17 @@ public struct DataFolders {
     ///
     /// - Returns: hints.
     public func chooseVolumes(in plan: inout StackPlan) -> [ComposeWarning] {
-        let all = plan.services.flatMap { service in
-            service.relativeBinds.compactMap { bind -> Use? in
-                let mount = service.spec.task.container.mounts.first { $0.target == bind.target }
-                return mount.map { Use(service: service, bind: bind, mount: $0) }
-            }
-        }
+        let all = Self.uses(in: plan)
         let original = plan
-        var homes: [String: Home] = [:]
+        var homes: [String: FolderHome] = [:]
         var hints: [ComposeWarning] = []
         // A folder sorts before those inside it.
         for (path, uses) in Dictionary(grouping: all, by: \.bind.path).sorted(by: { $0.key < $1.key }) {
             let source = sources[path]
             // A volume cannot stand for a file, such as one that an earlier commit has forgotten.
             if source == .file { continue }
-            let outer = homes.filter { path.isInside($0.key) }.max { $0.key < $1.key }.map { folder, home -> Home in
-                let names = home.subpath.pathNames + path.pathNames.dropFirst(folder.pathNames.count)
-                return (home.volume, names.joined(separator: "/"))
+            let outer = homes.filter { path.isInside($0.key) }.max { $0.key < $1.key }.map { folder, home in
+                home.appending(path.pathNames.dropFirst(folder.pathNames.count))
             }
             let kept = uses.map { keptHome(of: $0, inside: outer, original) }
             guard let shared = kept.compactMap({ $0 }).first ?? newHome(of: uses, inside: outer, among: all, original)
@@ -89,6 +95,8 @@ public struct DataFolders {
                 Self.replace(use, by: own ?? shared, in: &plan)
             }
             let blind = all.filter { path.isInside($0.bind.path) && homes[$0.bind.path]?.volume != shared.volume }
+            // A text from a browser has no folders, so a volume is what its author expects.
+            if plan.isFromKeptFiles, blind.isEmpty { continue }
             let text =
                 "\(uses[0].bind.writtenPath) is kept in volume \(shared.volume)"
                 + (source == .folder
@@ -108,32 +116,32 @@ public struct DataFolders {
                 + "node: mount that path, or copy its files to a named volume", at: use.bind.place, cause: .hint)
     }
 
-    private func hasOtherMount(_ use: Use, _ plan: StackPlan) -> Bool {
-        former(use.service, use.bind.target, in: plan, orRenamed: true).contains { $0.folderVolume == nil }
-    }
-
-    private func keptHome(of use: Use, inside outer: Home?, _ plan: StackPlan) -> Home? {
-        let mounts = former(use.service, use.bind.target, in: plan)
-        guard !hasOtherMount(use, plan),
-            let mount = mounts.first(where: { $0.folderVolume == use.bind.volume }) ?? mounts.first,
-            let volume = mount.folderVolume
-        else { return nil }
-        // Records have no subpath.
-        if running[use.service.spec.name]?.contains(mount) != true, outer?.volume == volume { return outer }
-        return (volume, mount.subpath)
+    func hasOtherMount(_ use: Use, _ plan: StackPlan) -> Bool {
+        former(use.service, use.bind.target, in: plan, orRenamed: true).contains { $0.folderHome == nil }
     }
 
     /// - Parameter uses: the binds of one folder, none of which has had a volume.
-    private func newHome(of uses: [Use], inside outer: Home?, among all: [Use], _ plan: StackPlan) -> Home? {
+    private func newHome(of uses: [Use], inside outer: FolderHome?, among all: [Use], _ plan: StackPlan) -> FolderHome?
+    {
         let bind = uses[0].bind
         if all.contains(where: { $0.bind.path.isInside(bind.path) && hasOtherMount($0, plan) }) { return nil }
-        // A folder that has been renamed in the files still has the volume of its former name.
-        let taken = all.compactMap { keptHome(of: $0, inside: nil, plan)?.volume }
+        // Another folder may be paired with the volume of this name.
+        let others = all.filter { $0.bind.path != bind.path }
+        let taken =
+            others.compactMap { keptHome(of: $0, inside: nil, plan)?.volume } + others.map(\.bind.volume)
+            + plan.folderPairs.map(\.home.volume)
         var name = bind.volume
         while taken.contains(name) { name += "_" }
+        let own = FolderHome(volume: name)
         let isEmpty = sources[bind.path] == .missing || sources[bind.path] == .emptyFolder
-        if volumes.contains(name), isEmpty || !uses.allSatisfy(\.mount.readOnly) { return (name, "") }
+        if volumes.contains(name), isEmpty || !uses.allSatisfy(\.mount.readOnly) { return own }
         if let outer { return isEmpty ? outer : nil }
+        let around = livePairs.sorted { $0.path > $1.path }.compactMap { $0.home(ofInner: bind.writtenPath) }
+        if let home = around.first, isEmpty, !uses[0].mount.namesFile { return home }
+        // The user of an editor has said that the path is a folder.
+        if plan.isFromKeptFiles, sources[bind.path] == .emptyFolder, uses.contains(where: { !$0.mount.readOnly }) {
+            return own
+        }
         let writers = uses.filter { use in
             if case .bind(_, _, true) = use.mount.source { return plan.ships(use.bind) && !use.mount.readOnly }
             return use.service.createdBinds.contains(use.bind.target)
@@ -145,11 +153,11 @@ public struct DataFolders {
         let staying = all.filter { bind.path.isInside($0.bind.path) && !plan.ships($0.bind) }
         // A commit's folder with only a `.gitkeep` stands for a missing one. With `:ro`, it has always been shipped.
         let isPlaceholder = isEmpty && plan.checkout != nil && uses.contains { !$0.mount.readOnly }
-        if staying.isEmpty { return sources[bind.path] == .missing || isPlaceholder ? (name, "") : nil }
-        return isRemote && isEmpty && staying.allSatisfy { absent.contains($0.bind.path) } ? (name, "") : nil
+        if staying.isEmpty { return sources[bind.path] == .missing || isPlaceholder ? own : nil }
+        return isRemote && isEmpty && staying.allSatisfy { absent.contains($0.bind.path) } ? own : nil
     }
 
-    private static func replace(_ use: Use, by home: Home, in plan: inout StackPlan) {
+    private static func replace(_ use: Use, by home: FolderHome, in plan: inout StackPlan) {
         guard let index = plan.services.firstIndex(where: { $0.key == use.service.key }) else { return }
         let definition = VolumeDefinition(labels: [StackLabels.namespace: plan.name])
         var mount = Mount(
@@ -159,6 +167,7 @@ public struct DataFolders {
         plan.services[index].spec.task.container.mounts.replace([use.mount], with: [mount])
         plan.services[index].relativeBinds.removeAll { $0 == use.bind }
         plan.services[index].createdBinds.remove(mount.target)
+        plan.services[index].folderPaths[mount.target] = use.bind.writtenPath
     }
 
     // MARK: Binds
@@ -225,7 +234,8 @@ public struct DataFolders {
                 let bind = service.relativeBinds.first { $0.target == mount.target }
                 guard bind.map({ !plan.ships($0) }) ?? service.createdBinds.contains(mount.target) else { continue }
                 let before = former(service, mount.target, in: plan)
-                if before.contains(where: { $0.boundPath == path || bind != nil && $0.folderVolume != nil }) {
+                if before.contains(where: { $0.boundPath == path }) { continue }
+                if let bind, keptHome(of: Use(service: service, bind: bind, mount: mount), inside: nil, plan) != nil {
                     continue
                 }
                 if !before.isEmpty
@@ -265,10 +275,8 @@ extension StackReader {
     /// A relative bind's path from the project's folder, and the name of its volume: `shop_folder.data.db` for
     /// `./data/db`.
     func names(ofFolder path: String) -> (written: String, volume: String) {
-        let (own, base) = (path.pathNames, loader.folder.pathNames)
-        let common = zip(own, base).prefix { $0 == $1 }.count
-        let names = [Substring](repeating: "..", count: base.count - common) + own.dropFirst(common)
-        let written = ((common == base.count ? ["."] : []) + names).joined(separator: "/")
+        let written = path.written(from: loader.folder)
+        let names = written.split(separator: "/").filter { $0 != "." }
         let plain = names.map { $0.filter { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) } }
         var name = String(
             plain.filter { !$0.isEmpty }.joined(separator: ".").suffix(ComposeLimits.folderNameCharacters))
@@ -278,17 +286,9 @@ extension StackReader {
 }
 
 extension Mount {
-    /// The name of its volume, if that stands for a relative folder.
-    fileprivate var folderVolume: String? { folderName.flatMap { $0.contains(VolumeName.folderInfix) ? $0 : nil } }
-
     /// Whether a task with this mount can create the source of another bind.
     public func mayCreate(_ wanted: String) -> Bool {
         guard case .bind(let path, _, let creates) = source else { return false }
         return path.isInside(wanted) ? creates : !readOnly && wanted.isInside(path)
     }
-}
-
-extension String {
-    /// Whether the path is the folder's, or below it.
-    fileprivate func isInside(_ folder: String) -> Bool { pathNames.starts(with: folder.pathNames) }
 }

@@ -12,8 +12,11 @@ public struct ComposeOutline: Codable, Hashable, Sendable {
     public var services: [String] = []
     /// In the order of their first use, without those that have a value in `.env`.
     public var variables: [Variable] = []
-    /// The relative paths that must be files, as ``KeptProject/name(of:)`` spells them.
+    /// The relative paths that need a file, as ``KeptProject/name(of:)`` spells them. A bound one may instead get files
+    /// below it, or be among the ``binds``.
     public var files: [String] = []
+    /// The relative paths that can be files or empty folders. Those among the ``files`` are no folders by default.
+    public var binds: [String] = []
 
     /// - Throws: ``ComposeError`` if the text is not YAML.
     public init(_ file: ComposeFile, dotEnv: [UInt8]) throws(ComposeError) {
@@ -44,6 +47,10 @@ public struct ComposeOutline: Codable, Hashable, Sendable {
             where pair.value == nil && !pair.key.contains(KeptVariables.start) {
                 note(pair.key, fallback: "")
             }
+            let sources = Field.children(of: service["volumes"]).compactMap { ($0["source"] ?? $0).element.text }
+            if sources.contains(where: { $0 == "~" || $0.hasPrefix("~/") || $0.hasPrefix("~:") }) {
+                note("HOME", fallback: nil)
+            }
             let named = ["env_file", "label_file"].flatMap { (try? service[$0]?.itemsOrSelf()) ?? [] }
             paths += named.filter { $0["required"]?.element.text != "false" }.map { ($0["path"] ?? $0).element.text }
         }
@@ -51,12 +58,27 @@ public struct ComposeOutline: Codable, Hashable, Sendable {
             note(KeptVariables.restored(object["environment"]?.element.text ?? ""), fallback: nil)
             paths.append(object["file"]?.element.text)
         }
-        paths += root.relativeBinds.filter { $0.path.namesFile && $0.target.namesFile }.map { $0.path }
         let project = KeptProject(text: "", hidden: [:])
-        let relative = paths.compactMap { $0 }.filter {
+        let written = root.relativeBinds.filter { !$0.isReadOnly }.map { project.path(of: $0.path) }
+        var open: [String] = []
+        for bind in root.relativeBinds {
+            let path = project.path(of: bind.path)
+            // No file can have the place of the project's folder.
+            if project.folder.isInside(path) { continue }
+            let isData = written.contains { path.isInside($0) }
+            if isData { open.append(bind.path) }
+            if !isData || WrittenBind.suggestsFile(path: path, target: bind.target) { paths.append(bind.path) }
+        }
+        files = Self.names(of: paths.compactMap { $0 }, in: project)
+        binds = Self.names(of: open, in: project)
+    }
+
+    /// Leaves out the paths that are not relative, or may not be.
+    private static func names(of paths: [String], in project: KeptProject) -> [String] {
+        let relative = paths.filter {
             !$0.isEmpty && !$0.hasPrefix("/") && !$0.hasPrefix("~") && !$0.contains(KeptVariables.start)
         }
-        files = Set(relative.map { project.name(of: project.path(of: $0)) }).sorted()
+        return Set(relative.map { project.name(of: project.path(of: $0)) }).sorted()
     }
 }
 

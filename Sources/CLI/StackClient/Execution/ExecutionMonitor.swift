@@ -43,10 +43,12 @@ struct ExecutionMonitor {
             throw await slow.keepStack(after: event, failure, &run.journal)
         }
         note(event, &run)
-        guard policy.overrides.newVolumes, [.written, .kept].contains(event.kind),
+        let startsEmpty = policy.overrides.newVolumes
+        guard startsEmpty || !plan.replacedVolumes.isEmpty, [.written, .kept].contains(event.kind),
             run.step(event.subject)?.action != .remove
         else { return }
         for mount in try await engine.slotVolumes(of: [event.subject]) where mount.Renamed {
+            guard startsEmpty || plan.replacedVolumes.contains(mount.Volume) else { continue }
             try await engine.useVolume(mount.query + [("empty", "1")])
         }
     }
@@ -58,7 +60,8 @@ struct ExecutionMonitor {
         reporter.notes.take(event)
         var found = event.kind == .written ? run.warnings.removeValue(forKey: name) ?? [] : []
         found += event.virtualIPWarnings.map { DaemonWarning(.noVirtualIP, $0) }
-        found = policy.wait.relevant(found).filter { $0.cause != .volumeRenamed || !policy.overrides.newVolumes }
+        let isReviewed = policy.overrides.newVolumes || !plan.replacedVolumes.isEmpty
+        found = policy.wait.relevant(found).filter { $0.cause != .volumeRenamed || !isReviewed }
         // The compose reader has named these, with their lines.
         let told: [String] = plan.service(named: name)?.spec.task.logDriver?.ignoredOptions.map(\.text) ?? []
         for warning in warnings.add(found, of: name) + event.warnings where !told.contains(warning) {

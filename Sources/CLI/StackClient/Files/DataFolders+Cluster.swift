@@ -1,3 +1,4 @@
+import AccessSchema
 import ClusterModel
 package import Compose
 import DockerSchema
@@ -15,7 +16,9 @@ extension DataFolders {
     package init(for plan: StackPlan, _ engine: EngineClient) async throws {
         self.init()
         let binds = plan.services.flatMap(\.relativeBinds)
-        guard !binds.isEmpty || plan.services.contains(where: { !$0.createdBinds.isEmpty }) else { return }
+        let hasFolders = !binds.isEmpty || !plan.folderPairs.isEmpty
+        guard hasFolders || plan.services.contains(where: { !$0.createdBinds.isEmpty }) else { return }
+        pairs = plan.formerFolderPairs
         isRemote = if case .socket = engine.endpoint { false } else { true }
         let checkout = try plan.isFromKeptFiles ? nil : plan.checkout.map { try Checkout($0) }
         for bind in binds {
@@ -46,7 +49,11 @@ extension DataFolders {
             // Older managers have no records, and viewers do not get them.
             return
         }
-        if !binds.isEmpty { volumes = Set(try await engine.clusterVolumes(.stored).Volumes.map(\.Name)) }
+        if hasFolders { volumes = Set(try await engine.clusterVolumes(.stored).Volumes.map(\.Name)) }
+        // A plan from kept files has their pairs already, unless it begins a removed stack anew.
+        if !plan.isFromKeptFiles || running.isEmpty, needsPairs(for: plan) {
+            try await addKeptPairs(ofStack: plan.name, engine)
+        }
         let paths = openPaths(in: plan)
         for start in stride(from: 0, to: paths.count, by: Self.pathsAtOnce) {
             let part = try DockerJSON.text(Array(paths[start...].prefix(Self.pathsAtOnce)))
@@ -54,6 +61,36 @@ extension DataFolders {
             for answer in answers where answer.Unanswered.isEmpty && answer.Nodes == answer.Empty {
                 if answer.Nodes.isEmpty { absent.insert(answer.Path) } else { empty.insert(answer.Path) }
             }
+        }
+    }
+
+    private mutating func addKeptPairs(ofStack name: String, _ engine: EngineClient) async throws {
+        do {
+            let view = try await engine.keptFiles(ofStack: name)
+            // Files of a newer format must not stop a deployment from a folder.
+            guard !view.Outdated, let project = try? view.Files.map({ try KeptProject($0) }) else { return }
+            pairs = project.folderPairs + (pairs ?? [])
+        } catch let failure as CommandFailure where failure.httpStatus == 403 || failure.isBlockedByProxy {
+            return
+        }
+    }
+
+    /// Measures which of the replaced volumes have data that no service would mount any more.
+    func losses(among replaced: [ReplacedFolder], inStack stack: String, _ engine: EngineClient) async throws
+        -> [DeploymentLoss]
+    {
+        let open = replaced.filter { !$0.staysMounted }
+        let names = volumes.intersection(open.flatMap { [$0.former.volume, $0.home?.volume ?? ""] })
+        if names.isEmpty { return [] }
+        let filters = try EngineClient.filters(names.sorted().map { ("name", $0) })
+        let copies = try await engine.clusterVolumes(.size, filters).Volumes
+        // Empty files have no size, and a node reports a first write only after a moment.
+        let reported = Set(try await engine.slotVolumes().filter(\.Written).map(\.Volume))
+        let unwritten = names.subtracting(reported).filter { name in
+            copies.allSatisfy { $0.Name != name || $0.Size == 0 }
+        }
+        return open.filter { losesData($0, unwritten: unwritten) }.map {
+            DeploymentLoss(summary: $0.summary, remedy: $0.remedy(inStack: stack), consent: .newVolumes)
         }
     }
 

@@ -128,6 +128,7 @@ struct CommitDeployment {
         report.UnsetVariables = CommitLosses.inputs(
             of: plan, dotEnv: Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys }))
         report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
+        report.UnsetVariables?.insert(contentsOf: try CommitFolders.entries(of: plan.folderPairs), at: 0)
         // The service of a Dockerfile gets all stored variables.
         if !files.isEmpty {
             report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: CommitLimits.inputBytes)
@@ -206,8 +207,9 @@ struct CommitDeployment {
         plan.folder = nil
         if names.isEmpty { DockerfileService.add(job.Variables ?? [:], to: &plan) }
         let written = plan
-        let hints = try await DataFolders(for: plan, engine).chooseVolumes(in: &plan)
-        plan.warnings += hints
+        try await chooseVolumes(in: &plan) { former, tree, checkout in
+            try await former.plan(of: tree, in: checkout, deployed: deployed, stored: stored).plan
+        }
         let hidden = HiddenFiles.all(written: written, placed: plan, tree, checkout)
         if let preview = job.Preview {
             let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
