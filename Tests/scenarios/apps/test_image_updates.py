@@ -126,7 +126,7 @@ class FailedImages(UpdateCase):
         self.fails_with(f"swarmctl stack logs {self.name}", self.update)
         self.becomes(lambda: self.swarmctl("stack", "logs", self.name).output.count("no such column"), 2)
 
-    def test_a_commit_keeps_the_running_image_and_a_user_is_warned(self) -> None:
+    def test_a_commit_and_a_user_keep_the_running_image(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         web = {"image": self.image, "ports": [f"{self.port}:80"], "deploy": BRIEF}
         self.publish("one")
@@ -147,7 +147,12 @@ class FailedImages(UpdateCase):
 
         self.swarmctl("git", "unfollow", self.name)
         path = self.write("compose.yml", {"services": services})
-        self.assertIn("without a backup", self.swarmctl("stack", "deploy", "--detach", "-c", path, self.name).stderr)
+        running = self.outdated()["RunningDigest"]
+        deploy = ("stack", "deploy", "--detach", "-c", path, self.name)
+        self.assertIn(f"an update of {self.name}_web has failed", self.swarmctl(*deploy).stdout)
+        self.assertEqual(self.outdated()["RunningDigest"], running)
+        self.swarmctl(*deploy, "--resolve-image=always")
+        self.assertNotEqual(self.outdated()["RunningDigest"], running)
 
 
 @slow
