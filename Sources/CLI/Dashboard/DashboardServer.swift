@@ -208,7 +208,9 @@ final class DashboardServer: Sendable {
         case .objects(let kind): return try .json(try await engine.objects(kind))
         case .config(let id): return .text(try await engine.content(ofConfig: id), .ok)
         case .stack(let name): return try .json(try await engine.stackSource(name))
-        case .preview(let draft): return try .json(try await engine.preview(draft))
+        case .preview(let draft):
+            try await draft.checkName(engine)
+            return try .json(try await engine.preview(draft))
         case .deploy(let draft): return .lines(try await engine.deploy(draft))
         case .sources: return try .json(try await engine.sources())
         case .history(let name): return try .json(try await engine.history(ofStack: name))

@@ -17,6 +17,10 @@ package struct StackDraft: Codable, Hashable {
     var files: [String: String]?
     /// The names of the files that a stack from the browser loses.
     var removed: [String]?
+    /// The names of the missing sources of binds that the user has called folders.
+    var folders: [String]?
+    /// Whether the page for a new stack has deployed under this name already.
+    var isRepeated: Bool?
     /// The values that the deployment stores as the stack's variables.
     var variables: [String: String]?
     /// Whether the texts come from a catalogue of applications.
@@ -89,6 +93,7 @@ package struct StackDraft: Codable, Hashable {
             if own != former { project.files[path] = Array(own.utf8) }
         }
         guard project.notes.isFromBrowser else { return }
+        project.declareFolders(folders ?? [])
         guard project.files.count <= CommandLimits.draftFiles else { throw Self.excess }
         if let path = texts.keys.sorted().first(where: { path in project.paths(at: path).contains { $0 != path } }) {
             throw CommandFailure("\(project.name(of: path)) is both a file and a folder: remove one of them")
@@ -109,6 +114,8 @@ package struct StackText: Codable, Hashable {
     var takesFiles: Bool?
     /// The names of the variables whose values are kept with the files.
     var keptValues: [String]?
+    /// The names of the relative folders that have volumes.
+    var folders: [String]?
 
     fileprivate init(_ stack: KeptStack) {
         let project = stack.project
@@ -119,6 +126,7 @@ package struct StackText: Codable, Hashable {
         (notes, version) = (stack.exportNotes ?? [], stack.version)
         (takesFiles, keptValues) = (project.notes.isFromBrowser, project.values.keys.sorted())
         files = Dictionary(texts.dropFirst()) { first, _ in first }
+        folders = project.folderNames
     }
 
     package init(_ stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) throws {

@@ -95,13 +95,14 @@ public struct DataFolders {
                 Self.replace(use, by: own ?? shared, in: &plan)
             }
             let blind = all.filter { path.isInside($0.bind.path) && homes[$0.bind.path]?.volume != shared.volume }
-            // A text from a browser has no folders, so a volume is what its author expects.
-            if plan.isFromKeptFiles, blind.isEmpty { continue }
+            let isLeftOver = running.isEmpty && volumes.contains(shared.volume)
+            // A text from a browser has no folders, so a new volume is what its author expects.
+            if plan.isFromKeptFiles, blind.isEmpty, !isLeftOver { continue }
             let text =
                 "\(uses[0].bind.writtenPath) is kept in volume \(shared.volume)"
                 + (source == .folder
                     ? ", and its own files are used only if each has a bind"
-                    : ", because the folder is missing")
+                    : isLeftOver ? ", which a removed stack of this name has left" : ", because the folder is missing")
                 + (blind.first.map { "; \($0.bind.target) of service \($0.service.key) does not show it" } ?? "")
             hints.append(ComposeWarning(text, at: uses[0].bind.place, cause: .hint))
         }

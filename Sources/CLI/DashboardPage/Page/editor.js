@@ -48,8 +48,11 @@ function fileEditor(onChange) {
   // Each file's `doc`, by name, with the `deployed` text if the stack certainly has one. The first is the compose file.
   const files = new Map(), removed = new Set();
   let mirror = null, shown = "", first = "", takesFiles = false, wanted = [], unmark = () => {};
+  // The bound paths that can be files or folders, and those of them that have a volume or that the user has called folders.
+  let binds = [];
+  const deployedFolders = new Set(), chosenFolders = new Set(), kinds = box("kinds");
   const tabs = element("div", {className: "controls switch", role: "group", ariaLabel: "Files"}), place = box("code");
-  const newName = editorInput({name: "file", placeholder: "nginx.conf", ariaLabel: "Name of a new file"}), missing = box("controls");
+  const newName = editorInput({name: "file", placeholder: "nginx.conf", ariaLabel: "Name of a new file"});
   const add = button("Add a file", () => { create(newName.value.trim().replace(/^(\.\/)+/, "")); newName.value = ""; });
   const remove = button("Remove this file", () => {
     files.delete(shown);
@@ -62,11 +65,26 @@ function fileEditor(onChange) {
   const textOf = name => files.get(name)?.doc.getValue() ?? "";
   // An empty .env is only offered.
   const names = () => [...files.keys()].filter(name => name !== ".env" || textOf(name) || wanted.includes(name) || files.get(name).isKept);
+  const isMissing = name => ![...files.keys()].some(other => other === name || other.startsWith(`${name}/`));
+  // A name like that of a file is a folder only if the user says so.
+  const isFolder = name => !files.has(name) && (deployedFolders.has(name) || chosenFolders.has(name) || !wanted.includes(name));
+  function kindRow(name) {
+    const folder = button(`${name} is a folder`, () => { chosenFolders.add(name); show(); onChange(); });
+    const note = element("span", {className: "faint"}, `${name} becomes an empty folder, which is kept in a volume.`);
+    return Object.assign(box("controls", note, button(`Add ${name}`, () => create(name), "busy"), folder,
+      button(`${name} is a file`, () => create(name))), {ariaLabel: `Kind of ${name}`, role: "group"});
+  }
+  function showKind(row, name) {
+    const [note, add, folder, file] = row.children;
+    note.hidden = file.hidden = !isFolder(name);
+    add.hidden = isFolder(name);
+    folder.hidden = isFolder(name) || !binds.includes(name);
+  }
   function show() {
     match(tabs, [...files.keys()], name => name, name => button(name, () => turnTo(name)),
       (node, name) => { node.ariaPressed = String(name === shown); });
-    match(missing, takesFiles ? wanted.filter(name => !files.has(name)) : [], name => name,
-      name => button(`Add ${name}`, () => create(name), "busy"), () => {});
+    const open = [...new Set([...wanted, ...binds])].filter(name => isMissing(name) && !(binds.includes(name) && deployedFolders.has(name)));
+    match(kinds, takesFiles ? open : [], name => name, kindRow, showKind);
     [adding.hidden, remove.hidden] = [!takesFiles, shown === first || shown === ".env"];
     place.dataset.hint = textOf(shown) ? "" : shown === first ? exampleStack : shown === ".env" ? "NAME=value" : "";
   }
@@ -89,10 +107,11 @@ function fileEditor(onChange) {
     mirror.setCursor({line: line - 1, ch});
     mirror.scrollIntoView(null, mirror.defaultTextHeight() * 4);
   }
-  return Object.assign(box("files", tabs, place, missing, adding), {
+  return Object.assign(box("files", tabs, place, kinds, adding), {
     // `isDeployed` says that the stack has these texts.
     open(source, isDeployed) {
       [first, takesFiles] = [source.name, source.takesFiles];
+      for (const name of source.folders ?? []) deployedFolders.add(name);
       const others = Object.entries({...takesFiles && {".env": ""}, ...source.files}).sort(([a], [b]) => a < b ? -1 : 1);
       for (const [name, text] of [[first, source.compose ?? ""], ...others]) {
         const doc = CodeMirror.Doc(text, name === first ? "yaml" : modeOf(name)), isKept = name === first || name in (source.files ?? {});
@@ -112,21 +131,30 @@ function fileEditor(onChange) {
       turnTo(first);
     },
     main: () => ({name: first, compose: textOf(first), dotEnv: textOf(".env")}),
-    changes: () => ({compose: textOf(first), removed: [...removed], files: Object.fromEntries(
+    changes: () => ({compose: textOf(first), removed: [...removed], folders: binds.filter(isFolder), files: Object.fromEntries(
       names().filter(name => name !== first && textOf(name) !== files.get(name).deployed).map(name => [name, textOf(name)]))}),
     isEdited: () => [...files].some(([name, file]) => textOf(name) !== (file.opened ?? "")),
     // Notes that a deployment has begun, and returns the function that notes its success.
     send() {
       const sent = names().map(name => [files.get(name), textOf(name)]);
       for (const [file, text] of sent) if (text !== file.deployed) [file.deployed, file.isKept] = [undefined, true];
-      return () => { for (const [file, text] of sent) file.opened = text; };
+      const folders = binds.filter(isFolder);
+      return () => {
+        for (const [file, text] of sent) file.opened = text;
+        for (const name of folders) deployedFolders.add(name);
+        show();
+      };
     },
     // Takes over the lines that a deployment adds to .env, so that the next one does not remove them.
     completeDotEnv(text) {
       const doc = files.get(".env")?.doc;
       if (text && doc && doc.getValue() !== text.replaceAll("\r\n", "\n")) doc.setValue(text);
     },
-    suggest(needed) { wanted = needed; show(); },
+    suggest(outline) {
+      wanted = outline.files;
+      binds = outline.binds;
+      show();
+    },
     replace(text, line) {
       files.get(first).doc.setValue(text);
       jumpTo(first, line);

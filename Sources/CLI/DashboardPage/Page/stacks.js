@@ -1,6 +1,6 @@
 // The editor that deploys a stack after showing the difference.
 "use strict";
-const outlineMilliseconds = 400;
+const outlineMilliseconds = 400, nameInUse = 409;
 
 const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
 
@@ -42,13 +42,15 @@ function deployView(closed, edited = "") {
   const stop = Object.assign(button("Stop waiting", () => waiting.abort()), {hidden: true});
   // The versions of the files that the user has seen or deployed, and the names of the values that are kept with them.
   let versions, keptValues = [], outlineTimer;
+  // The names under which this page has deployed its text. A new stack takes no other name that is in use.
+  const ownNames = new Set();
   const files = fileEditor(() => { offer(null); outlineSoon(); }), variables = variableFields(offered.variables);
   const text = () => ({stack: name.value, ...files.main()}), domain = domainFields(text, files);
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name), files),
     box("", variables, domain, overwritten, notes,
       box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, output, questions, line));
   const typed = () => ({name: name.value, ...files.changes(), variables: variables.values(), prune: prune.checked, versions,
-    isTemplate: offered.isTemplate});
+    isTemplate: offered.isTemplate, isRepeated: ownNames.has(name.value)});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
   function offer(draft) {
@@ -68,7 +70,7 @@ function deployView(closed, edited = "") {
       if (!isCurrent()) return;
       variables.show(answer.outline.variables, [...answer.stored, ...keptValues], asked.dotEnv);
       domain.show(answer.outline.services);
-      files.suggest(answer.outline.files);
+      files.suggest(answer.outline);
     } catch (error) { if (isCurrent()) files.mark(error.message); }
   }
   function outlineSoon() {
@@ -92,7 +94,12 @@ function deployView(closed, edited = "") {
     working("Comparing…", async () => {
       await domain.settle();
       await outline();
-      const draft = typed(), answer = await (await post("stack/preview", draft)).json();
+      const draft = typed();
+      let answer;
+      try { answer = await (await post("stack/preview", draft)).json(); } catch (error) {
+        if (error.status !== nameInUse || draft.versions) throw error;
+        return tell("bad", `${error.message}: `, link(`Edit ${draft.name}`, `#/deploy/${encodeURIComponent(draft.name)}`));
+      }
       output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));
       put(line, answer.command);
       tell("", answer.isSame ? "Deploying changes nothing." : "Deploying changes this:");
@@ -107,6 +114,7 @@ function deployView(closed, edited = "") {
       // The files and variables of a failed deployment may stay.
       if (versions || offered.isTemplate) versions = [...versions ?? [], draft.version];
       files.completeDotEnv(draft.dotEnv);
+      ownNames.add(draft.name);
       const settle = files.send();
       variables.send();
       [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];

@@ -114,7 +114,7 @@ extension StackPlan {
         guard let bind = services.flatMap(\.relativeBinds).first(where: ships) else { return }
         let remedy =
             kept?.notes.isFromBrowser == true
-            ? "add the file in the dashboard's editor, or mount a volume"
+            ? "add the file in the dashboard's editor, call it a folder there, or mount a volume"
             : "write a config with content:, mount a volume, or deploy from the stack's folder"
         throw CommandFailure(
             "\(bind.place): the stack does not keep \(bind.writtenPath), so it cannot be shipped: \(remedy)")
