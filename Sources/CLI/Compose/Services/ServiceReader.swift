@@ -181,7 +181,7 @@ struct ServiceReader {
     }
 
     private static let pullAdvice =
-        ": by default each deployment takes the tag's newest image. Write `pull_policy: always`, or a schedule such as "
+        ": write `pull_policy: always` to take the tag's newest image with each deployment, or a schedule such as "
         + "`x-auto-update: \"0 4 * * *\"` for updates without a deployment"
 
     /// - Returns: whether every deployment resolves the image's tag again.

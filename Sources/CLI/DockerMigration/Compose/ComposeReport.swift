@@ -64,7 +64,7 @@ extension ComposeRecord {
         var lines =
             ["", "To deploy the next change with the images that run now:"] + projects.map { "  " + $0.deployCommand }
         lines += [
-            "Add --build for changed code. Without --resolve-image, services get the newest images of their tags.", "",
+            "Add --build for changed code. `swarmctl stack update STACK` takes the newest images of the tags.", "",
             "Do not use `docker compose` with these files again: `up` and `run` would start a second copy on the same folders.",
             "Scripts with `docker exec`, such as backups, need `swarmctl exec` now.",
         ]
