@@ -17,7 +17,8 @@ class RelativeFolders(FolderCase):
         self.assertNotIn("Updating", self.deploy(DATA, "--strict").output)
         self.swarmctl("stack", "diff", "--resolve-image=never", "-c", f"{self.name}.yml", self.name)
         self.swarmctl("stack", "rm", self.name)
-        self.deploy(stack(db=["./renamed:/data"]))
+        self.fails_with(f"has kept /data in volume {self.name}_folder.data", self.deploy, stack(db=["./renamed:/data"]))
+        self.deploy(DATA)
         self.assertEqual(self.inside("cat /data/f"), "rows")
         self.assertEqual([path.name for path in self.folder.rglob("*") if path.is_dir()], ["laptop"])
 
@@ -43,7 +44,7 @@ class RelativeFolders(FolderCase):
         self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/source")["State"], "deployed")
         self.inside("echo rows >/data/f && touch /up/f")
         self.assertEqual(self.inside("cat /all/db/f", "backup"), "rows")
-        held = self.commit(repository, stack(db=["./db:/data", "./v:/v"]), **{"db/f": "example", "v": "2"})
+        held = self.commit(repository, stack(db=["./data/db:/data", "./v:/v"]), **{"data/db/f": "example", "v": "2"})
         eventually(lambda: self.swarmctl("stack", "approve", self.name, held))
         self.becomes(lambda: self.inside("cat /v /data/f"), "2rows")
 

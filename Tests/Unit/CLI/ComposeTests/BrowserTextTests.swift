@@ -30,6 +30,7 @@ import Testing
         let variables: [String] = outline.variables.map { "\($0.name)=\($0.fallback ?? "?")" }
         #expect(variables == ["TAG=1", "PW=?", "INNER=?", "OUTER=", "PASSED=", "KEY=?"])
         #expect(outline.services == ["web", "db"] && outline.files == ["../files/a.conf", "cert.pem", "web.env"])
+        #expect(outline.binds == ["data"])
     }
 
     @Test(arguments: [

@@ -76,8 +76,20 @@ import Testing
 
     @Test func aNewFolderDoesNotGetTheVolumeOfARenamedOne() throws {
         let services = Self.data + ", old: {image: a, volumes: ['./moved:/d']}"
-        let found = try fates(services) { $0.running = ["app_old": volume("app_folder.data")] }
+        let found = try fates(services) {
+            $0.running = ["app_old": volume("app_folder.data")]
+            $0.pairs = [FolderPair(path: "./moved", home: FolderHome(volume: "app_folder.data"))]
+        }
         #expect(found == ["app_folder.data_/", "app_folder.data/"])
+    }
+
+    @Test(arguments: [true, false])
+    func twoPathsNeverShareAVolume(hasPairs: Bool) throws {
+        let found = try fates("db: {image: a, volumes: ['./new:/d', './old:/e']}", ships: true) {
+            $0.running = ["app_db": volume("app_folder.old")]
+            $0.pairs = hasPairs ? [FolderPair(path: "./old", home: FolderHome(volume: "app_folder.old"))] : nil
+        }
+        #expect(found == ["app_folder.new/", "app_folder.old/"])
     }
 
     @Test func differentFoldersGetDifferentValidNames() throws {
