@@ -505,6 +505,7 @@ let shells: [Target] = [
         "DockerMigration",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
+            "SourceSchema",
             "SwarmClient", "StackClient", "SwarmCommands", argumentParser, asyncHTTPClient, nioCore,
         ], for: .none),
     module(

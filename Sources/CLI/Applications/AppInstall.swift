@@ -38,6 +38,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     @Option(help: ArgumentHelp("Only write a project for `stack deploy` to this folder", valueName: "folder"))
     var to: String?
     @Option(help: "When to ask the registry which image a tag means") var resolveImage = ImageResolution.changed
+    @OptionGroup var consent: ReviewOptions
     @OptionGroup var wait: WaitOptions
     @OptionGroup(title: "Registry") var registry: RegistryAuthOptions
 
@@ -71,7 +72,9 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
         policy.wait = try wait.value()
         policy.registry = try await registry.limited(to: stack, engine).choice
-        let kept = try await KeptDeployment(stack, engine) { $0 = policy }
+        policy.overrides = consent.overrides
+        policy.way = .editor(original: nil)
+        var kept = try await KeptDeployment(stack, engine) { $0 = policy }
         let plan = kept.deployment.plan
         let hosts = resumes ? Set(plan.services.flatMap(\.spec.httpClaims).map(\.host.description)) : app.hosts
         let access = HostAccess.of(plan, hosts: hosts, try await kept.deployment.findingsForDeployers())
@@ -81,7 +84,12 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         if review.preview.isRefused {
             throw CommandFailure((["nothing was installed:"] + review.preview.obstacles).joined(separator: "\n"))
         }
-        if dryRun { return }
+        if dryRun {
+            guard review.preview.losses.isEmpty else { throw review.preview.losses.failure }
+            return
+        }
+        try review.preview.losses.confirm()
+        kept = kept.accepting(review.preview.losses)
         try review.askQuestions()
         guard try yes || Console.confirms("Install it as stack \(app.name)? [y/N] ") else {
             throw CommandFailure("nothing was installed")

@@ -66,6 +66,8 @@ public struct ComposeLoader: Sendable {
     public var keptPaths: [String] = []
     /// The first `.env` that was added alone, and the variables that have their values from it.
     private(set) var dotEnv: (bytes: [UInt8], names: [String])?
+    /// The lines of all such files; nil if none was added.
+    private var envLines: [String: String]?
     /// Set if these are the files that are read.
     var kept: KeptProject?
     /// Warnings about the `.env` files.
@@ -105,6 +107,9 @@ public struct ComposeLoader: Sendable {
         kept?.restoreBinds(in: &plan)
         plan.isFromKeptFiles = kept != nil
         plan.nameSource = source
+        plan.settings = WrittenSettings(written.element, of: project, plan, loader).all
+        plan.envLines = envLines ?? [:]
+        plan.hasEnvFile = envLines != nil
         plan.storedSecrets = clearText.stored
         plan.dotEnvLines = reader.diagnostics.dotEnvLines
         let used = reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines)
@@ -209,9 +214,7 @@ public struct ComposeLoader: Sendable {
                 at: Place(file: name), cause: .hint)
         }
         diagnostics.unsetVariables(in: root, path: "")
-        if checkout != nil {
-            diagnostics.noteDefaults(inCommandsOf: root) { reader.environments[$0.file] ?? environment }
-        }
+        diagnostics.noteDefaults(inCommandsOf: root) { reader.environments[$0.file] ?? environment }
         return Project(
             root: Field(root: root), folder: folder, environments: reader.environments, disabled: disabled,
             diagnostics: diagnostics)
@@ -320,6 +323,10 @@ extension ComposeLoader {
         let added = try variables(of: files, environment: environment, skipsFaults: skipsFaults, &notes)
         diagnostics = notes
         if dotEnv == nil, files.count == 1 { dotEnv = (files[0].bytes, added.keys.filter { environment[$0] == nil }) }
+        // Kept values are added as a file too, which is empty unless they build on each other.
+        if files.contains(where: { kept == nil || skipsFaults || !$0.bytes.isEmpty }) {
+            envLines = (envLines ?? [:]).merging(added) { first, _ in first }
+        }
         environment.merge(added) { own, _ in own }
     }
 

@@ -23,6 +23,12 @@ public struct MissingValue: Hashable, Sendable {
     public var pattern: String?
 }
 
+extension MissingValue {
+    public init(ofDefault name: String, in setting: WrittenSetting) {
+        self.init(path: setting.path, cause: .optional(name), place: setting.place)
+    }
+}
+
 extension Element {
     fileprivate func child(_ key: String) -> Element? {
         if case .map(let entries) = content { entries.first { $0.key == key }?.value } else { nil }

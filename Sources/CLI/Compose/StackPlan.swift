@@ -59,6 +59,15 @@ public struct StackPlan: Hashable, Sendable {
     public var kept: KeptProject?
     /// Whether it was read from kept files, whose paths mean nothing on this machine.
     public var isFromKeptFiles = false
+    /// See ``WrittenSettings/all``.
+    public var settings: [String: WrittenSetting] = [:]
+    /// The lines of `.env`, or of the files that take its place, and whether there is such a file.
+    public var envLines: [String: String] = [:]
+    public var hasEnvFile: Bool = false
+    /// Nil unless a command has read a folder.
+    public var command: FolderDeployment?
+    /// The facts that a deployment stores with ``kept``.
+    public var origin: StackOrigin?
     /// The pairs of the last deployment, if they were read with the files. See ``DataFolders/pairs``.
     public var formerFolderPairs: [FolderPair]?
     /// The volumes that give way to another relative path. No task waits for their data.

@@ -15,11 +15,13 @@ package struct DeploymentPolicy: Sendable {
         case commit(returningTo: UInt64?)
     }
 
-    /// The refusals of a review that the user has overridden.
+    /// The losses that the user accepts.
     package struct Overrides: Sendable {
         var loss: Bool
         var sharedVolumes: Bool
         var newVolumes: Bool
+        /// The summaries of the losses to which the user has agreed one by one.
+        var accepted: Set<String> = []
 
         package init(loss: Bool = false, sharedVolumes: Bool = false, newVolumes: Bool = false) {
             (self.loss, self.sharedVolumes, self.newVolumes) = (loss, sharedVolumes, newVolumes)
@@ -44,7 +46,8 @@ package struct DeploymentPolicy: Sendable {
     /// Whether an external volume that no node has refuses the deployment.
     package var isStrict = false
     package var overrides = Overrides()
-    /// Whether the review names Compose projects on the daemon's machine: only for a user's own command.
+    package var way: DeploymentWay = .folder
+    /// Whether the review also names the Compose projects on the daemon's machine that cause no loss.
     package var looksForCompose = false
     /// Whether a stopped stack stays stopped. Otherwise the deployment starts it.
     package var keepsStopped = false

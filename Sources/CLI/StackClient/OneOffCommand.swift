@@ -39,7 +39,7 @@ package struct OneOffCommand {
         try await warnOfOtherName(deployment.plan)
         // A folder's place depends on all services that bind it.
         var folders = try await PlacedFolders(deployment.plan, policy, engine)
-        if let refusal = folders.refusals.first {
+        if let refusal = (folders.emptiedBinds + folders.losses).first(where: { !policy.accepts($0) })?.summary {
             throw CommandFailure(
                 "the command did not start, because `swarmctl stack deploy` must come first: \(refusal)")
         }

@@ -9,7 +9,7 @@ package import SwarmClient
 /// A phase that fails returns no value, so it notes what has to be undone in the ``DeploymentJournal``.
 package struct StackDeployment: Sendable {
     package let plan: StackPlan
-    let policy: DeploymentPolicy
+    private(set) var policy: DeploymentPolicy
     let engine: EngineClient
     let reporter: DeploymentReporter
     /// Nil unless it deploys the dependencies of a command.
@@ -139,6 +139,25 @@ package struct StackDeployment: Sendable {
     }
 
     package func preview() async throws -> StackPreview { try await DryRun(self).preview() }
+
+    /// The losses at which the deployment would stop now. It prints nothing, and neither packs files nor resolves tags.
+    package func losses() async throws -> [DeploymentLoss] {
+        var muted: EngineClient = engine
+        muted.output = CommandOutput { _ in }
+        let folders = try await PlacedFolders(plan, policy, muted)
+        var shipped: StackPlan = folders.plan
+        shipped.services = shipped.servicesWithoutShippedBinds
+        let survey = try await StackSurvey(shipped, policy, muted, adaptsEntrypoints: false)
+        try Preflight(survey, muted).checkPruning()
+        return try await DeploymentReview(of: survey, folders, isPreview: false, muted).losses
+    }
+
+    /// The same deployment, which goes on despite these losses.
+    package func accepting(_ losses: [DeploymentLoss]) -> StackDeployment {
+        var copy: StackDeployment = self
+        copy.policy.accept(losses)
+        return copy
+    }
 
     // MARK: Commits
 

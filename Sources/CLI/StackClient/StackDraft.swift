@@ -225,7 +225,7 @@ extension EngineClient {
         return StackDraftPreview(
             text: text.withLock { $0 }, isSame: !review.preview.hasChanges, seen: kept.fingerprint,
             command: "\(storing)swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
-            questions: review.questions, version: kept.stack.project.version,
+            questions: review.preview.losses.map(\.question) + review.questions, version: kept.stack.project.version,
             dotEnv: pairs.isEmpty ? nil : kept.stack.project.dotEnvText)
     }
 
@@ -245,7 +245,11 @@ extension EngineClient {
                 throw CommandFailure("nothing was deployed, because you have not agreed to this: \(open)")
             }
         }
-        guard let values = draft.variables, !values.isEmpty else { return kept }
+        let losses: [DeploymentLoss] = try await kept.deployment.losses()
+        if let open = losses.first(where: { draft.accepted?.contains($0.question) != true }) {
+            throw CommandFailure("nothing was deployed: \(open.summary).\n\(open.remedy), or check its box.")
+        }
+        guard let values = draft.variables, !values.isEmpty else { return kept.accepting(losses) }
         _ = try await storeVariables(ofStack: draft.name, setting: values)
         // That has changed the stack, so it is read again.
         var rest = draft
@@ -254,7 +258,7 @@ extension EngineClient {
         guard next.stack.version == kept.stack.version, next.stack.stored.values == kept.stack.stored.values else {
             throw KeptDeployment.outdatedPreview(of: draft.name)
         }
-        return next
+        return next.accepting(losses)
     }
 
     package func stackObjects() async throws -> StackObjects {

@@ -39,6 +39,10 @@ package enum CommandLimits {
     package static let missingDataSeconds = 5
     /// Further polls before an external volume counts as missing.
     package static let externalVolumeRetries = 3
+    /// The losses that one line of a deployment's review names.
+    package static let shownLosses: Int = 5
+    /// The number of paths in one question to the nodes, whose URL must stay short.
+    package static let pathsAtOnce: Int = 32
     /// The newest backups that are listed for a waiting task, and the timeout for reading them.
     package static let offeredBackups = 3
     package static let offeredBackupsSeconds = 15

@@ -125,6 +125,7 @@ extension KeptFileRoute {
     var access: RouteAccess {
         switch self {
         case .read(let name), .remove(let name): .deploy(.stack(name))
+        case .origins: .view(.filtered)
         }
     }
 }

@@ -13,17 +13,21 @@ enum KeptFileRoute: SubjectRoute {
     /// It is a POST, which read-only proxies of the socket refuse.
     case read(String)
     case remove(String)
+    case origins
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst(2))) {
         case (.post, ["files", "read"]): self = .read(path[1])
         case (.delete, ["files"]): self = .remove(path[1])
+        case (.get, []) where path.dropFirst() == ["origins"]: self = .origins
         default: return nil
         }
     }
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
+        case .origins:
+            return try Reply.json(try api.origins(ofStack: exchange.query["stack"], in: try await api.managerTables()))
         case .read(let name):
             let number = try exchange.revisionNumber("revision")
             return try Reply.json(try api.files(ofStack: name, at: number, in: try await api.managerTables()))
@@ -61,6 +65,24 @@ extension EngineAPI {
         view.Version = ([files.id.description] + since + files.replacedValues).joined(separator: " ")
         view.Files = KeptFiles(written)
         return view
+    }
+
+    /// - Parameter wanted: nil for all stacks whose current files the caller may read.
+    fileprivate func origins(ofStack wanted: String?, in tables: ClusterTables) throws -> [StackOriginView] {
+        var names: Set<String> = []
+        tables.revisions.forEachUnordered { revision in
+            guard case .files(let stack) = revision.subject, stack == wanted ?? stack else { return }
+            if caller.rights.mayDeploy(stack) { names.insert(stack) }
+        }
+        return try names.sorted().compactMap { name -> StackOriginView? in
+            let view: KeptFilesView = try files(ofStack: name, at: nil, in: tables)
+            guard let files = view.Files, !view.Outdated else { return nil }
+            var item = StackOriginView(Stack: name)
+            item.HasServices = view.Revision != 0
+            item.Foreign = files.Untrusted == true && (caller.isAdministrator || view.Author != caller.author.name)
+            item.Origin = (try? DockerJSON.decode(JSONValue.self, from: Array((files.Settings ?? "").utf8)))?["origin"]
+            return item
+        }
     }
 
     /// The changes by which the stack's revisions lose its current files. Files of an earlier deployment stay, and so

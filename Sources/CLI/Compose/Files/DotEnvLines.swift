@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The variables that a service gets through an `env_file` that also fills in `${NAME}`, such as `.env`. A stored
 /// variable overrides such a line, so that it has one value in all services. Other env files belong to their services,
 /// and may give one name different values on purpose.

@@ -202,8 +202,7 @@ public struct DataFolders {
                         notices.append("\(text): it starts without them, and they stay where they are")
                         if startsEmpty { targets.insert(mount.target) }
                     } else {
-                        refusals.append(
-                            "\(text): move the files there, mount the former source, or start empty with --new-volumes")
+                        refusals.append(text)
                     }
                 } else if sources[path] != .file, sources[path] != .folder || service.spec.mode == .global && !isRemote
                 {

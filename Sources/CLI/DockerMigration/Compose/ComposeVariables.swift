@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SourceSchema
 import StackClient
 import SwarmClient
 

@@ -68,7 +68,9 @@ extension Migration {
                 stack.networks[index] = .created(NetworkSpec(name: name))
             }
             do {
-                obstacles += try await StackDeployment(stack, policy, muted).preview().obstacles
+                let preview = try await StackDeployment(stack, policy(acceptsLosses: acceptsLosses), muted).preview()
+                obstacles += preview.obstacles
+                obstacles += preview.losses.map { "\($0.summary). \($0.remedy), or add --force" }
             } catch let failure as CommandFailure where failure.disconnection == nil {
                 obstacles.append("project \(files.name): \(failure.message)")
             }
@@ -76,11 +78,11 @@ extension Migration {
         return obstacles
     }
 
-    private var policy: DeploymentPolicy {
+    private func policy(acceptsLosses: Bool) -> DeploymentPolicy {
         var policy = DeploymentPolicy(resolution: .never, prunes: false)
         policy.wait = Waiting(limit: wait.limit)
         // The containers have shared their volumes too.
-        policy.overrides = DeploymentPolicy.Overrides(sharedVolumes: true)
+        policy.overrides = DeploymentPolicy.Overrides(loss: acceptsLosses, sharedVolumes: true)
         return policy
     }
 
@@ -184,7 +186,9 @@ extension Migration {
             try await here.manager.send("POST", ["networks", "create"], [], request)
         }
         try await journal.confirm(here.manager)
-        let failures = await withTaskGroup(of: CommandFailure?.self) { [policy, engine = here.manager] group in
+        // The preview has judged the losses before the containers were stopped.
+        let policy: DeploymentPolicy = policy(acceptsLosses: true)
+        let failures = await withTaskGroup(of: CommandFailure?.self) { [engine = here.manager] group in
             let inner = stacks.filter { $0.services.allSatisfy(\.spec.ports.isEmpty) }
             for stack in stacks {
                 group.addTask {

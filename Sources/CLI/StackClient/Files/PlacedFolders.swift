@@ -10,7 +10,10 @@ import SwarmClient
 /// A plan to which ``DataFolders`` is applied: each relative bind is a volume, a folder of a node, or to be shipped.
 struct PlacedFolders {
     var plan: StackPlan
-    let refusals: [String]
+    /// The binds whose new source is missing or empty, while the former one has files.
+    let emptiedBinds: [DeploymentLoss]
+    /// The other losses of data.
+    var losses: [DeploymentLoss] = []
     /// The paths of the stack's binds before the deployment; nil if the managers do not tell.
     let known: Set<String>?
 
@@ -32,7 +35,10 @@ struct PlacedFolders {
         let (refusals, notices) = folders.markBinds(in: &plan)
         notices.forEach(engine.output.warning)
         plan.labelGroups()
-        (self.plan, self.refusals) = (plan, refusals)
+        self.plan = plan
+        emptiedBinds = refusals.map {
+            DeploymentLoss(summary: $0, remedy: "Move the files there, mount the former source", consent: .newVolumes)
+        }
         known = folders.recorded == nil ? nil : Set(folders.holders.keys)
     }
 

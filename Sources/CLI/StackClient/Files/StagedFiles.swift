@@ -7,7 +7,7 @@ struct StagedFiles {
     let plan: StackPlan
     /// See ``PlacedFolders``.
     let knownFolders: Set<String>?
-    private(set) var folderRefusals: [String] = []
+    private(set) var folders: PlacedFolders?
     /// Nil if no files are shipped.
     private(set) var shipment: Shipment?
 }
@@ -29,7 +29,7 @@ extension StagedFiles {
             engine.output.warn(of: await Self.missingSources(of: plan, engine))
         }
         if !plan.shipsFiles { for index in plan.services.indices { plan.services[index].relativeBinds = [] } }
-        self.init(plan: plan, knownFolders: folders.known, folderRefusals: folders.refusals, shipment: shipment)
+        self.init(plan: plan, knownFolders: folders.known, folders: folders, shipment: shipment)
     }
 
     private static func missingSources(of plan: StackPlan, _ engine: EngineClient) async -> [ComposeWarning] {

@@ -15,7 +15,7 @@ package struct KeptDeployment: Sendable {
     }
 
     package let stack: KeptStack
-    package let deployment: StackDeployment
+    package private(set) var deployment: StackDeployment
     /// The texts that no message may show.
     package let hidden: [String]
     private let prunes: Bool
@@ -36,9 +36,17 @@ package struct KeptDeployment: Sendable {
                     + "`swarmctl volume repository add`")
         }
         var policy = DeploymentPolicy(resolution: .changed, prunes: prunes)
+        policy.way = .editor(original: stack.originalPlan(edited: plan))
         adapt(&policy)
         (self.stack, self.hidden, self.prunes, self.engine) = (stack, hidden, prunes, engine)
         deployment = StackDeployment(plan, policy, engine)
+    }
+
+    /// The same deployment, which goes on despite these losses.
+    package func accepting(_ losses: [DeploymentLoss]) -> KeptDeployment {
+        var copy: KeptDeployment = self
+        copy.deployment = deployment.accepting(losses)
+        return copy
     }
 
     /// Prints the warnings.

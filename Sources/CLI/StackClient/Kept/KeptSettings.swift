@@ -21,6 +21,8 @@ struct KeptSettings: Codable {
     var notes: KeptProject.Notes
     /// By the keys of ``KeptProject/decrypted``.
     var spots: [String: [String: Spot]]
+    /// The managers serve this member alone, at `GET /stacks/origins`.
+    var origin: StackOrigin?
 
     /// The texts of the services' settings, by service and field.
     typealias Texts = [String: [String: String]]
@@ -105,7 +107,7 @@ extension StackPlan {
         var written = WrittenFiles()
         written.files = project.files.sorted { $0.key < $1.key }.map { WrittenFiles.File(path: $0, content: $1) }
         (written.folder, written.values, written.isUntrusted) = (project.folder, project.values, project.isUntrusted)
-        written.settings = try DockerJSON.text(KeptSettings(notes: project.notes, spots: spots))
+        written.settings = try DockerJSON.text(KeptSettings(notes: project.notes, spots: spots, origin: origin))
         return written.byteCount <= DeploymentLimits.keptFileBytes ? written : nil
     }
 

@@ -72,6 +72,12 @@ package struct KeptStack: Sendable {
         return (plan, hidden)
     }
 
+    /// The plan of the files before any edit; nil for a new stack, and if they have a fault by now.
+    func originalPlan(edited: StackPlan) -> StackPlan? {
+        guard hasServices else { return nil }
+        return project == original ? edited : try? original.load(stack: name, stored: stored).plan
+    }
+
     /// The edits, in the unified format.
     package var textDifference: [String] { TextDifference.lines(from: original, to: project) }
 }

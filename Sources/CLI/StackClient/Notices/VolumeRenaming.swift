@@ -92,7 +92,7 @@ struct VolumeRenaming: Hashable {
     }
 
     /// Whether this says more about the loss than its own warning.
-    func explains(_ loss: StackLoss) -> Bool {
+    func explains(_ loss: RemovedPart) -> Bool {
         guard case .named = kind, case .mount("", former.Target, _) = loss.subject else { return false }
         return loss.service == service
     }

@@ -8,7 +8,7 @@ import SwarmClient
 struct DryRun {
     /// Its plan has the images that are known without a build.
     let survey: StackSurvey
-    private let folderRefusals: [String]
+    private let folders: PlacedFolders?
     /// A note for each service whose image must be built or pushed first.
     private let awaitedImages: [String: String]
     private let pins: [String: PinnedImage]
@@ -30,7 +30,7 @@ struct DryRun {
         heldImages = images.notes
         former = try await FormerState(of: images.plan, policy, survey.objects, engine)
         (self.survey, self.engine) = (survey.with(images.plan), engine)
-        (folderRefusals, awaitedImages, pins) = (files.folderRefusals, awaited, images.pins)
+        (folders, awaitedImages, pins) = (files.folders, awaited, images.pins)
     }
 
     private var isStopped: Bool { survey.objects.services(of: plan.name).contains(where: \.isStopped) }
@@ -44,8 +44,10 @@ struct DryRun {
             StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")
         }
         preview.objects += describeObjects(survey.objects)
-        let review = try await DeploymentReview(of: survey, folderRefusals: folderRefusals, isPreview: true, engine)
-        (preview.notices, preview.refusals) = (review.notices, review.refusals)
+        let review = try await DeploymentReview(of: survey, folders, isPreview: true, engine)
+        preview.notices = review.notices
+        preview.refusals = review.refusals
+        preview.losses = review.losses
         if isStopped, !survey.policy.keepsStopped {
             preview.notices.append("stack \(plan.name) is stopped, and the deployment starts it")
         }
@@ -83,7 +85,7 @@ struct DryRun {
             }
         }
         preview.services = removed.map { StackPreview.Service(name: $0.Spec.Name ?? $0.ID, action: .remove) } + found
-        preview.note(review.handovers, prunes: prunes)
+        preview.note(review.handovers)
         // The trial reports most of these conflicts itself.
         if !preview.isRefused, let conflict = RouteConflict.first(in: survey) { preview.refusals.append(conflict) }
         if prunes { preview.objects += try await describeRemovals(steps.changedSpecs, objects) }

@@ -50,8 +50,6 @@ package struct StackPreview: Encodable {
     var objects: [Object] = []
     /// The services to remove, then the others in deployment order.
     package var services: [Service] = []
-    /// Whether a left-over service and a new one would write to the same volume.
-    var hasSecondWriter = false
     /// Whether a secret or config with a fixed name has another content.
     var hasChangedPayload = false
     /// See ``DeploymentReview/notices``. They are printed as warnings, not among the ``lines``.
@@ -60,6 +58,8 @@ package struct StackPreview: Encodable {
     var refusals: [String] = []
     /// See ``HeldImages/notes``.
     var heldImages: [String] = []
+    /// They stop the deployment unless the user accepts them.
+    package var losses: [DeploymentLoss] = []
     /// Set if the stack's policy refuses the caller a part of the plan.
     var verdict: PolicyVerdict?
 
@@ -67,9 +67,10 @@ package struct StackPreview: Encodable {
         objects.contains { $0.action != .none } || services.contains { $0.action != .none || $0.awaitsImage }
     }
 
-    /// Whether the deployment would be refused, or the managers would reject one of its services.
+    /// Whether the deployment would be refused, or the managers would reject one of its services, whatever ``losses``
+    /// the user accepts.
     package var isRefused: Bool {
-        hasSecondWriter || hasChangedPayload || verdict != nil || !refusals.isEmpty
+        hasChangedPayload || verdict != nil || !refusals.isEmpty
             || services.contains { $0.trial?.Refusal != nil }
     }
 
@@ -107,7 +108,8 @@ package struct StackPreview: Encodable {
         try fields.encode(objects, forKey: .objects)
         try fields.encode(services, forKey: .services)
         if !notices.isEmpty { try fields.encode(notices, forKey: .notices) }
-        if !refusals.isEmpty { try fields.encode(refusals, forKey: .refusals) }
+        let reasons: [String] = refusals + losses.statements
+        if !reasons.isEmpty { try fields.encode(reasons, forKey: .refusals) }
         if !heldImages.isEmpty { try fields.encode(heldImages, forKey: .heldImages) }
         try fields.encodeIfPresent(verdict?.findings, forKey: .notAllowed)
     }
@@ -116,7 +118,12 @@ package struct StackPreview: Encodable {
 // MARK: - Text
 
 extension StackPreview {
-    /// The human-readable preview.
+    /// The ``losses``, for a reader who is not asked about them.
+    package var lossLines: [String] {
+        losses.statements.flatMap { "The deployment would stop: \($0)".split(separator: "\n").map(String.init) }
+    }
+
+    /// The human-readable preview, except for its losses.
     package var lines: [String] {
         guard hasChanges || verdict != nil || !refusals.isEmpty || objects.contains(where: { $0.note != nil }) else {
             return ["Nothing would change in stack \(stack)."] + heldImages

@@ -22,3 +22,16 @@ extension EngineClient {
         try await newer { try await post(["swarm", "volumes", "use"], query) }
     }
 }
+
+extension EngineClient {
+    /// Asks all nodes about the paths.
+    func presence(of paths: [String], forStack stack: String) async throws -> [Docker.StackFolders.Presence] {
+        var answers: [Docker.StackFolders.Presence] = []
+        for start in stride(from: 0, to: paths.count, by: CommandLimits.pathsAtOnce) {
+            let part: String = try DockerJSON.text(Array(paths[start...].prefix(CommandLimits.pathsAtOnce)))
+            let query: [(String, String)] = [("stack", stack), ("paths", part)]
+            answers += try await get(["swarm", "volumes", "folders"], query, as: Docker.StackFolders.self).Paths
+        }
+        return answers
+    }
+}

@@ -51,16 +51,18 @@ struct DaemonContent {
 }
 
 extension EngineClient {
-    func hintsOnCompose(for survey: StackSurvey) async -> [String] {
-        guard survey.policy.looksForCompose, !survey.isDeployer else { return [] }
+    /// Compares a stack with the Compose projects on the daemon's machine.
+    func composeNeighbors(of survey: StackSurvey) async -> (losses: [DeploymentLoss], hints: [String]) {
+        let wantsHints: Bool = survey.policy.looksForCompose
+        guard wantsHints || survey.deployed.isEmpty, !survey.isDeployer else { return ([], []) }
         let daemons = await DaemonContent.all(around: self)
         var neighbors = ComposeNeighbors(plan: survey.plan, doorPorts: survey.objects.doorPorts)
         neighbors.deployed = survey.deployed.map(\.Spec)
         neighbors.resolve = { URL(fileURLWithPath: $0).resolvingSymlinksInPath().path }
-        if daemons.flatMap(neighbors.hints).isEmpty { return [] }
+        if daemons.flatMap(neighbors.hints).isEmpty, daemons.flatMap(neighbors.losses).isEmpty { return ([], []) }
         let stored = (try? await clusterVolumes(.stored).Volumes.map(\.Name)) ?? []
         neighbors.volumes = Set(stored + daemons.filter { !$0.isDocker }.flatMap(\.volumes).map(\.Name))
-        return daemons.flatMap(neighbors.hints)
+        return (daemons.flatMap(neighbors.losses), wantsHints ? daemons.flatMap(neighbors.hints) : [])
     }
 
     /// The line for a new cluster; nil if its machine has no Compose project.

@@ -13,6 +13,8 @@ struct StackSurvey {
     /// The volumes of slots, and the IDs of the services with anonymous volumes. Both are empty for a new stack.
     let slotVolumes: [Docker.SlotVolume]
     let volumeKeepers: Set<String>
+    /// Empty if the stack's last deployment has stored none.
+    let origin: StackOrigin
 
     var isDeployer: Bool { verdict != nil }
     var deployed: [Docker.Service] { objects.services(of: plan.name) }
@@ -28,6 +30,7 @@ struct StackSurvey {
     ) async throws {
         var (plan, objects) = (files, StackObjects())
         async let services = engine.get(["services"], as: [Docker.Service].self)
+        async let origins = engine.origins(ofStack: files.name)
         try await objects.look(engine)
         objects.services = try await services
         try StackFolder(plan, objects).check()
@@ -55,6 +58,8 @@ struct StackSurvey {
         try plan.checkLogDrivers(objects)
         try await plan.checkVolumes(objects, engine)
         if adaptsEntrypoints { try await plan.adaptEntrypoints(engine) }
+        origin = try await origins.first?.origin ?? StackOrigin()
+        if plan.kept != nil { plan.origin = origin.after(plan, by: policy.way, prunes: policy.prunes) }
         (self.plan, self.policy, self.objects, self.verdict) = (plan, policy, objects, verdict)
     }
 

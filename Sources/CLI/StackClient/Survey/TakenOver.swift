@@ -3,6 +3,7 @@ package import Compose
 import Deploying
 package import DockerSchema
 import Primitives
+package import SwarmClient
 
 /// The part of a service that `migrate compose` has taken from Compose's containers, and that its files do not say.
 ///
@@ -105,4 +106,13 @@ extension StackObjects {
 extension Mount {
     /// Whether it is a writable bind of a path that may hold data.
     package var bindsData: Bool { dataPath != nil && !readOnly }
+}
+
+extension EngineClient {
+    /// Whether a service of the stack still runs the image that its container had.
+    package func runsTakenImages(stack: String) async throws -> Bool {
+        try await services(ofStack: stack).map(\.Spec).contains { spec in
+            TakenOver(of: spec).map { $0.image == spec.TaskTemplate?.ContainerSpec?.Image } == true
+        }
+    }
 }

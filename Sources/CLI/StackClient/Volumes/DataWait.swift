@@ -83,7 +83,7 @@ extension EngineClient {
     }
 
     /// A repository may be out of reach together with a node, so faults and a timeout become warnings.
-    private func backups(of volumes: [String]) async -> Docker.VolumeBackupList {
+    func backups(of volumes: [String]) async -> Docker.VolumeBackupList {
         let late = Docker.VolumeBackupList(
             Backups: [], Warnings: ["a repository is slow; `swarmctl volume ls --backups` waits for it"])
         do {

@@ -60,22 +60,25 @@ extension EngineClient {
 }
 
 extension VolumeSuccession.Handover {
-    var refusal: String {
-        "service \(successor) would write to volume \(volume) together with \(formerName), which is not in the files or "
-            + "their active profiles; two writers can destroy the data. If both are meant to run, add --allow-shared-volumes. "
-            + "If \(successor) replaces \(formerName), run `swarmctl service rm \(formerName)`, or add --prune, which first "
-            + "removes all services that are not in the files"
+    var loss: DeploymentLoss {
+        DeploymentLoss(
+            summary:
+                "service \(successor) would write to volume \(volume) together with \(formerName), which is not in "
+                + "the files or their active profiles, and two writers can destroy the data",
+            remedy:
+                "If \(successor) replaces \(formerName), run `swarmctl service rm \(formerName)`, add --prune, which "
+                + "first removes all services that are not in the files",
+            consent: .sharedVolumes)
     }
 }
 
 extension StackPreview {
-    /// Notes on each new writer that it waits for the former one, or without `--prune` is refused.
-    mutating func note(_ conflicts: [VolumeSuccession.Handover], prunes: Bool) {
+    /// Notes on each new writer that it waits for the former one.
+    mutating func note(_ conflicts: [VolumeSuccession.Handover]) {
         for conflict in conflicts {
             guard let index = services.firstIndex(where: { $0.name == conflict.successor }) else { continue }
-            let order = "starts once \(conflict.formerName) has stopped writing to volume \(conflict.volume)"
-            services[index].notes.append(prunes ? order : "would be refused: \(conflict.refusal)")
-            if !prunes { hasSecondWriter = true }
+            services[index].notes.append(
+                "starts once \(conflict.formerName) has stopped writing to volume \(conflict.volume)")
         }
     }
 }

@@ -18,7 +18,7 @@ struct CommitReview {
     var committed: [Docker.ServiceSpec]?
     var hasDotEnv: Bool
     /// The losses of ``HiddenFiles``.
-    var hidden: [CommitLosses.Loss]
+    var hidden: [DeploymentLoss]
 
     /// Git's entries for the source of a bind; nil if it is missing.
     func entries(of bind: RelativeBind) -> [CommitTree.Entry]? {
@@ -30,6 +30,19 @@ struct CommitReview {
     /// False for a file of text: configuration is usually mounted without `:ro`, and so it only gets a warning.
     func holdsData(_ bind: RelativeBind) -> Bool {
         (try? checkout.resolve(bind.path)).map(DataFolders.isText) != true
+    }
+
+    /// The relative binds without `:ro` that the running services have as writable paths of their nodes.
+    var replacedBinds: [(service: ServicePlan, bind: RelativeBind)] {
+        plan.services.flatMap { service -> [(service: ServicePlan, bind: RelativeBind)] in
+            guard let old = running.first(where: { $0.Name == service.spec.name }) else { return [] }
+            return ReplacedBinds.all(of: service, old).map { (service, $0) }
+        }
+    }
+
+    /// The losses that only the checkout shows.
+    var ownLosses: [DeploymentLoss] {
+        hidden + replacedBinds.filter { holdsData($0.bind) }.map { ReplacedBinds.loss(of: $0.bind, in: $0.service) }
     }
 }
 
@@ -59,47 +72,51 @@ extension CommitDeployment {
         return services
     }
 
-    /// Warns of what the commit takes away.
+    /// Whether the commit is deployed despite its losses. Without a baseline, no approval could be stored.
+    var isApproved: Bool { job.Baseline.map { $0.Approved == commit.id } ?? true }
+
+    func lastDeployment(before review: CommitReview) -> LastDeployment {
+        LastDeployment(
+            job.Baseline?.Revision == nil ? .beforeFirstCommit : .commit,
+            inputs: job.Baseline?.UnsetVariables.map(DeployedInputs.init(entries:)), services: review.committed,
+            hasDotEnv: review.hasDotEnv, variables: job.Variables ?? [:])
+    }
+
+    /// Gives the policy the facts about the deployed commit, and the approval.
     ///
     /// - Throws: ``Hold`` for a loss that is not approved.
-    func checkLosses(_ review: CommitReview) async throws {
-        for service in review.plan.services {
-            guard let old = review.running.first(where: { $0.Name == service.spec.name }) else { continue }
-            for bind in CommitLosses.replacedBinds(of: service, old) where !review.holdsData(bind) {
-                engine.output.warning(
-                    "\(bind.place.lineDescription): the repository's file replaces the node's at \(bind.target) of "
-                        + "service \(service.spec.name), and is read-only: add :ro, or mount a named volume for data")
-            }
+    func checkLosses(_ review: CommitReview, _ policy: inout DeploymentPolicy) async throws {
+        for (service, bind) in review.replacedBinds where !review.holdsData(bind) {
+            engine.output.warning(
+                "\(bind.place.lineDescription): the repository's file replaces the node's at \(bind.target) of "
+                    + "service \(service.spec.name), and is read-only: add :ro, or mount a named volume for data")
         }
-        let losses = try await losses(review)
-        guard losses.contains(where: holds) else {
-            for loss in losses { engine.output.warning("deployed although \(loss.summary)") }
-            return
+        policy.way = .commit(lastDeployment(before: review))
+        let losses: [DeploymentLoss] = try await losses(review, policy)
+        if losses.isEmpty { return }
+        guard isApproved else {
+            let approval =
+                job.URL.isEmpty
+                ? "git push -o \(PushRequest.approveOption)" : "swarmctl stack approve \(job.Stack) \(commit.shortID)"
+            let lines: [String] =
+                ["held, because \(losses.summary)", "`\(approval)` deploys the commit all the same."]
+                + losses.groups.map { $0[0].remedy + "." }
+            throw Hold(message: lines.joined(separator: "\n"))
         }
-        let approval =
-            job.URL.isEmpty
-            ? "git push -o \(PushRequest.approveOption)" : "swarmctl stack approve \(job.Stack) \(commit.shortID)"
-        throw Hold(message: CommitLosses.message(of: losses, advice: "`\(approval)` deploys the commit all the same."))
+        // The deployment's own review names the others.
+        for loss in review.ownLosses { engine.output.warning("deployed although \(loss.summary)") }
+        policy.accept(losses)
     }
 
-    private func losses(_ review: CommitReview) async throws -> [CommitLosses.Loss] {
-        let comparesHooks = !review.plan.missingValues.isEmpty && review.plan.services.contains { $0.preDeploy != nil }
-        let procedures = comparesHooks ? try await engine.procedures(ofStack: job.Stack) : []
-        return review.hidden
-            + CommitLosses(
-                plan: review.plan, running: review.running, committed: review.committed,
-                baseline: job.Baseline ?? CommitBaseline(), procedures: procedures, hasDotEnv: review.hasDotEnv,
-                variables: job.Variables ?? [:]
-            ).all(holdsData: review.holdsData)
-    }
-
-    func holds(_ loss: CommitLosses.Loss) -> Bool {
-        loss.holds && job.Baseline.map { $0.Approved != commit.id } == true
+    private func losses(_ review: CommitReview, _ policy: DeploymentPolicy) async throws -> [DeploymentLoss] {
+        var policy: DeploymentPolicy = policy
+        policy.way = .commit(lastDeployment(before: review))
+        return try await review.ownLosses + StackDeployment(review.plan, policy, engine).losses()
     }
 
     /// Whether the commit is empty, which asks to deploy the same files again. Instead of being held, such a commit
     /// leaves the stack alone, with a warning.
-    func redeploys(_ review: CommitReview) async throws -> Bool {
+    func redeploys(_ review: CommitReview, _ policy: DeploymentPolicy) async throws -> Bool {
         do {
             if !job.URL.isEmpty { _ = try await repository.fetch(branch: job.Branch, from: job.URL, depth: 2) }
         } catch let failure as CommandFailure {
@@ -107,9 +124,9 @@ extension CommitDeployment {
                 "the commit does not count as empty, because its parent cannot be fetched: \(failure.message)")
         }
         guard await repository.isEmpty(commit.id) else { return false }
-        let obstacles = try await losses(review).filter(holds)
+        let obstacles: [DeploymentLoss] = isApproved ? [] : try await losses(review, policy)
         for loss in obstacles {
-            engine.output.warning("the empty commit deploys nothing, because \(loss.summary): \(loss.detail)")
+            engine.output.warning("the empty commit deploys nothing, because \(loss.summary). \(loss.remedy)")
         }
         return obstacles.isEmpty
     }

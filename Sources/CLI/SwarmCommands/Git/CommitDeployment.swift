@@ -125,21 +125,23 @@ struct CommitDeployment {
             plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices(),
             hasDotEnv: !dotEnvs.isEmpty, hidden: hidden.compactMap { $0.loss(since: job.Baseline) })
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
-        report.UnsetVariables = CommitLosses.inputs(
-            of: plan, dotEnv: Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys }))
+        let lines = Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys })
+        let listed: Set<String> = lines.count > CommitLimits.listedVariables ? [DeployedInputs.anyVariable] : lines
+        report.UnsetVariables = DeployedInputs(of: plan, dotEnv: listed).entries
         report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
         report.UnsetVariables?.insert(contentsOf: try CommitFolders.entries(of: plan.folderPairs), at: 0)
         // The service of a Dockerfile gets all stored variables.
         if !files.isEmpty {
-            report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: CommitLimits.inputBytes)
+            report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: DeployedInputs.entryBytes)
         }
         let isSame = revision == nil && report.Digest != nil && report.Digest == job.Baseline?.Digest
         let resolution: ImageResolution? = job.TakesNewestImages == true ? .always : nil
         var policy = DeploymentPolicy.commit(timeout: timeout, resolution: resolution, returningTo: revision)
         // The specs would show no change when an interrupted commit is repeated.
         policy.changesFiles = !isSame
-        if isSame, !review.hidden.contains(where: holds), await isCurrent(review),
-            let held = try await heldImages(ifOnlyTheyMoved: review, policy), try await !redeploys(review)
+        let unseen: [DeploymentLoss] = review.hidden + lastDeployment(before: review).hiddenLines(in: plan)
+        if isSame, unseen.isEmpty || isApproved, await isCurrent(review),
+            let held = try await heldImages(ifOnlyTheyMoved: review, policy), try await !redeploys(review, policy)
         {
             held.notes.forEach(engine.output.line)
             for service in plan.services { engine.output.line("Unchanged service \(service.spec.name)") }
@@ -155,7 +157,7 @@ struct CommitDeployment {
         }
         // The differences from the deployed commit are those of the unfinished one, and no changes by hand.
         if revision != nil { review.committed = deployed }
-        try await checkLosses(review)
+        try await checkLosses(review, &policy)
         warnOfChangesByHand(review)
         let reusable = try await StackDeployment(plan, policy, engine).withoutUnsuitableImages(deployed)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(reusable))

@@ -2,8 +2,6 @@
 enum CommitLimits {
     /// The variables of a `.env` whose names are stored with the deployed commit. Its unset ones need room too.
     static let listedVariables = 100
-    /// The managers cut a longer entry of a commit's inputs.
-    static let inputBytes = 255
     /// The compressed objects of one fetch or push.
     static let packBytes = 256 << 20
     /// The files of a commit together.

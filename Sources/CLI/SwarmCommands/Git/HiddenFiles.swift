@@ -47,18 +47,16 @@ struct HiddenFiles {
         return Self.mark + CommitBuilds.digest(of: Array(texts.joined(separator: "\0").utf8))
     }
 
-    /// - Returns: nil if the deployed commit has the same files.
-    func loss(since baseline: CommitBaseline?) -> CommitLosses.Loss? {
+    /// - Returns: nil if the deployed commit has the same files, or may have: versions before 0.8.0 have not stored that.
+    func loss(since baseline: CommitBaseline?) -> DeploymentLoss? {
         let known = baseline?.UnsetVariables ?? []
-        if known.contains(entry) { return nil }
+        guard !known.contains(entry), baseline?.Revision == nil || known.contains(Self.mark) else { return nil }
         let (path, more) = (
             "\(bind.writtenPath)/\(files[0].path)", files.count > 1 ? " and \(files.count - 1) more" : ""
         )
-        return CommitLosses.Loss(
+        return DeploymentLoss(
             summary: "the repository's files would not reach the volume at \(bind.target) of service \(service)",
-            detail: "\(bind.place.lineDescription): the volume hides \(path)\(more). Remove such files from the "
-                + "repository, or add a bind for each, as in `\(path):\(bind.target.plainPath)/\(files[0].path):ro`",
-            // Versions before 0.8.0 have not stored whether the deployed commit had the files too.
-            holds: baseline?.Revision == nil || known.contains(Self.mark))
+            remedy: "\(bind.place.lineDescription): the volume hides \(path)\(more). Remove such files from the "
+                + "repository, or add a bind for each, as in `\(path):\(bind.target.plainPath)/\(files[0].path):ro`")
     }
 }

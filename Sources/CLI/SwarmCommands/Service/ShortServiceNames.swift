@@ -32,6 +32,11 @@ struct StackArgument: ParsableArguments {
         let own = try ComposeOptions.stackOfWorkingDirectory()
         let stacks = Set(try await engine.stackServices().compactMap(\.stack)).sorted()
         guard let own, stacks.contains(own.name) else {
+            let last = try await RepeatedDeployment.last(of: nil, orOfAnyStack: true, ComposeOptions.parse([]), engine)
+            if let name = last?.stack, stacks.contains(name) {
+                Console.error("Using stack name \(name), from the last deployment of this folder")
+                return name
+            }
             let problem = own.map { "this folder's stack \($0.name) is not deployed" } ?? "this folder names no stack"
             let others = stacks.isEmpty ? "" : ": add one of the names " + stacks.joined(separator: ", ")
             throw CommandFailure(problem + others, status: .wrongUsage)

@@ -10,8 +10,8 @@ struct ComposeOptions: ParsableArguments {
     @Option(
         name: [.customShort("c"), .customLong("compose-file")],
         help: ArgumentHelp(
-            "Compose file, or - for standard input; later files override earlier ones; repeatable (default: compose.yaml, compose.yml, "
-                + "docker-compose.yml or docker-compose.yaml in this folder; with an edition also its override file, or COMPOSE_FILE)",
+            "Compose file, or - for standard input; later files override earlier ones; repeatable (default: those of the stack's "
+                + "last deployment from this folder, else compose.yaml, compose.yml, docker-compose.yml or docker-compose.yaml in this folder; with an edition also its override file, or COMPOSE_FILE)",
             valueName: "file"))
     var composeFile: [String] = []
 
@@ -48,11 +48,14 @@ struct ComposeOptions: ParsableArguments {
             loader.targetService = service
             loader.keptPaths = Self.paths(of: names)
         }
+        let command: FolderDeployment = command(
+            reading: input.files.map(\.name), namesStack: stack != nil, shipsFiles: shipsFiles)
         input.files += overrides
         let keyring = Self.keyring
         let name = try await input.name(given: stack, keyring, engine)
         let fault = try await input.addVariables(ofStack: name, engine)
-        let plan = try await input.plan(stack: stack, keyring, engine)
+        var plan = try await input.plan(stack: stack, keyring, engine)
+        plan.command = command
         guard input.stored.values.isEmpty || plan.name == name else {
             throw CommandFailure(
                 "a stored variable changes the name: of the files: add the stack's name to the command")
@@ -104,9 +107,13 @@ struct ComposeOptions: ParsableArguments {
     /// The name that `stack deploy` without arguments would use; without a compose file, that for any file in the working
     /// directory. The rest of the file need not be valid.
     static func stackOfWorkingDirectory() throws -> (name: String, source: StackNameSource)? {
-        let options = try parse([])
-        let input = try options.input(mayBeEmpty: true) { loader, names in
-            loader.namingFolder = namingFolder(of: names.first ?? "compose.yml")
+        try parse([]).defaultStack()
+    }
+
+    /// The name that the files give their stack.
+    func defaultStack() throws -> (name: String, source: StackNameSource)? {
+        let input = try input(mayBeEmpty: true) { loader, names in
+            loader.namingFolder = Self.namingFolder(of: names.first ?? "compose.yml")
         }
         return try input.read(Keyring(.none)) { loader, files throws(ComposeError) in
             try? loader.defaultName(for: files)
@@ -198,7 +205,7 @@ struct ComposeOptions: ParsableArguments {
     }
 
     /// The absolute paths under which the files are kept.
-    private static func paths(of files: [String]) -> [String] {
+    static func paths(of files: [String]) -> [String] {
         files.map { file in
             let name = file == "-" ? "standard-input.yml" : URL(fileURLWithPath: file).lastPathComponent
             return UnixPath.joined(folder(of: file), name)
@@ -206,7 +213,7 @@ struct ComposeOptions: ParsableArguments {
     }
 
     /// The folder that a stack may be named after; nil for standard input and for pipes such as `<(envsubst …)`.
-    private static func namingFolder(of file: String?) -> String? {
+    static func namingFolder(of file: String?) -> String? {
         guard let file, file != "-" else { return nil }
         let path = folder(of: file)
         guard !["/dev", "/dev/fd"].contains(path), !path.hasPrefix("/proc/") else { return nil }

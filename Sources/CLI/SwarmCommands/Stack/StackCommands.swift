@@ -27,7 +27,9 @@ struct StackDeploy: EngineCommand {
             Values in later files override those in earlier ones. Unsupported keys cause a warning. Variables come from the \
             environment and --env-file, then from `stack env`, then from the file .env next to the first compose file.
 
-            The stack's name is the argument, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
+            Without -c, the command repeats the stack's last deployment from this folder: its files, profiles and env files.
+
+            The stack's name is the argument, else that of the one stack which this folder has deployed, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
             file's folder. The folder's name is refused for a stack that was last deployed from another folder or client.
 
             Deploying the same files again only updates services whose image tag, such as web:latest, now means another image.
@@ -37,6 +39,7 @@ struct StackDeploy: EngineCommand {
 
             Files that SOPS has encrypted for the key of `stack key` are decrypted.
 
+            A deployment that would lose a value, an edit or data by accident stops before any change, or asks at a terminal. \
             Warnings name the volumes, host names and ports that services lose, and the services that are not in the files.
 
             A renamed service that writes to a volume needs --prune, which stops the old service before the new one starts.
@@ -47,6 +50,7 @@ struct StackDeploy: EngineCommand {
             If you interrupt a deployment with Ctrl-C, nothing is undone, and the command shows how to continue or go back.
 
             EXAMPLES
+              swarmctl stack deploy                               # as the last time from this folder
               swarmctl stack deploy -c compose.yml                # named after its folder
               swarmctl stack deploy shop                          # ./compose.yml
               swarmctl stack deploy -c compose.yml -c production.yml --prune shop
@@ -101,12 +105,18 @@ struct StackDeploy: EngineCommand {
         (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
         policy.removesKeptFiles = !keepFiles
         if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }
-        let deployment = StackDeployment(plan, policy, engine)
+        var deployment = StackDeployment(plan, policy, engine)
         if dryRun {
             let preview = try await deployment.preview()
             try preview.print(asJSON: json)
-            if preview.isRefused { throw ExitCode(1) }
+            if preview.isRefused || !preview.losses.isEmpty { throw ExitCode(1) }
             return
+        }
+        // The question comes before the stack's turn, so that it delays no other deployment.
+        if LocalTerminal.isInput, !files.composeFile.contains("-") {
+            let losses: [DeploymentLoss] = try await deployment.losses()
+            try losses.confirm()
+            deployment = deployment.accepting(losses)
         }
         try await deployment.runInterruptibly { await deployment.run() }
     }

@@ -18,9 +18,9 @@ struct StackDiff: EngineCommand {
             EXIT STATUS
               0  nothing would change
               1  the files are invalid, something external is missing, or another error
-              2  something would change, even if the deployment would be refused
+              2  something would change, even if the deployment would be refused, or it would stop at a loss
 
-            `stack deploy --dry-run` exits with 1 if the deployment would be refused.
+            `stack deploy --dry-run` exits with 1 if the deployment would be refused or stop.
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -34,7 +34,7 @@ struct StackDiff: EngineCommand {
         let deployment = StackDeployment(plan, try await target.policy(for: plan, files, registry, engine), engine)
         let preview = try await deployment.preview()
         try preview.print(asJSON: json)
-        if preview.hasChanges { throw ExitCode(2) }
+        if preview.hasChanges || !preview.losses.isEmpty { throw ExitCode(2) }
     }
 }
 
@@ -57,13 +57,19 @@ struct StackTarget: ParsableArguments {
             valueName: "when"))
     var resolveImage: ImageResolution?
     @Argument(
-        help: "Name of the stack (default: name: in the file, else COMPOSE_PROJECT_NAME, else the file's folder)",
+        help:
+            "Name of the stack (default: the one that this folder has deployed, else name: in the file, else COMPOSE_PROJECT_NAME, else the file's folder)",
         transform: Pasted.name) var name: String?
 
     func policy(for plan: StackPlan, _ files: ComposeOptions, _ registry: RegistryAuthOptions, _ engine: EngineClient)
         async throws -> DeploymentPolicy
     {
-        var policy = DeploymentPolicy(resolution: resolveImage, prunes: prune)
+        var resolution: ImageResolution? = resolveImage
+        // As with `docker compose up -d`, a project that was taken over keeps its images.
+        if resolution == nil, files.composeFile.isEmpty, try await engine.runsTakenImages(stack: plan.name) {
+            resolution = .changed
+        }
+        var policy = DeploymentPolicy(resolution: resolution, prunes: prune)
         policy.registry = try await registry.limited(to: plan, engine).choice
         (policy.isStrict, policy.overrides, policy.looksForCompose) = (files.strict, review.overrides, true)
         return policy
@@ -75,7 +81,10 @@ struct StackTarget: ParsableArguments {
     func plan(
         _ files: ComposeOptions, _ engine: EngineClient, strictly refusal: String, isQuiet: Bool = false
     ) async throws -> StackPlan {
-        try await files.plan(stack: name, shipsFiles: shipFiles, engine) { plan in
+        let repeated = try await RepeatedDeployment(files, name: name, shipsFiles: shipFiles, engine)
+        if !isQuiet, let note = repeated.note { Console.error(note) }
+        let files: ComposeOptions = repeated.files
+        return try await files.plan(stack: repeated.name, shipsFiles: repeated.shipsFiles, engine) { plan in
             if !isQuiet, let note = plan.noteOnName { Console.error(note) }
             try files.report(plan.warnings, strictly: refusal)
             guard !plan.isBlank else {
@@ -90,26 +99,6 @@ struct StackTarget: ParsableArguments {
 extension StackPreview {
     func print(asJSON: Bool) throws {
         if asJSON { return Console.line(try DockerJSON.text(self, pretty: true)) }
-        for line in lines { Console.line(line) }
-    }
-}
-
-/// The options that override the refusals of a deployment's review.
-struct ReviewOptions: ParsableArguments {
-    @Flag(
-        help:
-            "Deploy even if an ignored key takes away a volume, host name, port or service, or a secret or config becomes empty"
-    )
-    var allowLoss = false
-    @Flag(help: "Let a new service write to a volume together with a service of the stack that is not in the files")
-    var allowSharedVolumes = false
-    @Flag(
-        help:
-            "Start empty where a volume, folder or service has a new name, or a folder a new node; the former data stays"
-    )
-    var newVolumes = false
-
-    var overrides: DeploymentPolicy.Overrides {
-        .init(loss: allowLoss, sharedVolumes: allowSharedVolumes, newVolumes: newVolumes)
+        for line in lines + lossLines { Console.line(line) }
     }
 }

@@ -27,7 +27,9 @@ struct StackEdit: EngineCommand {
     @Argument(help: "Kept files to open (default: the first compose file)") var files: [String] = []
     @Flag(help: "Remove services of the stack that are not in the files, and objects that nothing uses any more")
     var prune = false
-    @Flag(name: .shortAndLong, help: "Do not ask, except about a deployer's settings and a colleague's deployment")
+    @Flag(
+        name: .shortAndLong, help: "Do not ask, except about losses, a deployer's settings and a colleague's deployment"
+    )
     var yes = false
     @Option(help: ArgumentHelp("Continue the edit that was saved in this folder", valueName: "folder"))
     var resume: String?
@@ -67,7 +69,7 @@ struct StackEdit: EngineCommand {
         try edit.apply(to: &stack.project)
         let waiting = try wait.value()
         let choice = try await registry.limited(to: stack, engine).choice
-        let kept = try await KeptDeployment(stack, prunes: prune, engine) {
+        var kept = try await KeptDeployment(stack, prunes: prune, engine) {
             ($0.wait, $0.registry, $0.overrides) = (waiting, choice, review.overrides)
         }
         HiddenValues.hide(kept.hidden)
@@ -78,16 +80,14 @@ struct StackEdit: EngineCommand {
         let interruption = await CommandInterruption(farewell: {}, { hint })
         do {
             defer { interruption.end() }
+            try found.preview.losses.confirm()
+            kept = kept.accepting(found.preview.losses)
             try found.askQuestions()
             guard try yes || Console.confirms("Deploy? [y/N] ") else { throw Declined() }
         }
         // The files of a failed deployment may stay.
         try edit.note(version: stack.project.version)
         try await kept.deployment.runInterruptibly(adding: hint) { await kept.run() }
-        guard !wait.quiet, !stack.textDifference.isEmpty else { return }
-        Console.error(
-            "A deployment from a folder with the former files would undo this edit: "
-                + "`swarmctl stack files \(name) --to FOLDER --force` replaces them")
     }
 }
 

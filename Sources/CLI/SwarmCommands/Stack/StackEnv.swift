@@ -44,6 +44,7 @@ struct StackEnvSet: EngineCommand {
     @Flag(help: "Deploy the stack's kept files, unless that would change more than the variables' settings")
     var deploy = false
     @OptionGroup(title: "With --deploy") var wait: WaitOptions
+    @OptionGroup(title: "With --deploy") var consent: ReviewOptions
     @Argument(help: "Name of the stack, which need not exist yet", transform: Pasted.name) var name: String
     @Argument(help: ArgumentHelp("Variables, which override those of the files", valueName: "name=value"))
     var variables: [String] = []
@@ -52,6 +53,9 @@ struct StackEnvSet: EngineCommand {
         if name.contains("=") { throw ValidationError("the stack's name comes first: STACK NAME=VALUE") }
         if !deploy, wait.detach || wait.quiet || wait.timeout != nil {
             throw ValidationError("--detach, --quiet and --timeout need --deploy")
+        }
+        if !deploy, consent.allowLoss || consent.allowSharedVolumes || consent.newVolumes {
+            throw ValidationError("--allow-loss, --allow-shared-volumes and --new-volumes need --deploy")
         }
         if variables.isEmpty, envFile.isEmpty, fromFile.isEmpty {
             throw ValidationError("give NAME=VALUE, --env-file FILE, or --env-file - for standard input")
@@ -82,9 +86,24 @@ struct StackEnvSet: EngineCommand {
         for (key, path) in fromFile.compactMap(Self.pair) { values[key] = try Self.value(of: key, in: path) }
         for (key, value) in variables.compactMap(Self.pair) { values[key] = value }
         guard !values.isEmpty else { throw CommandFailure("no variable was changed: the input has no NAME=VALUE") }
+        let kept: KeptDeployment?
+        if deploy, let turn = try await EarlyTurn(ofStack: name, engine) {
+            let recorder: DeploymentRecorder = turn.recorder
+            let interruption = await CommandInterruption(
+                farewell: { _ = await recorder.interrupt() }, { "nothing was deployed" })
+            defer { interruption.end() }
+            kept = try await turn.take(try wait.value()) { try await store(values, engine) }
+        } else {
+            kept = try await store(values, engine)
+        }
+        if let kept { try await kept.deployment.runInterruptibly { await kept.run() } }
+    }
+
+    /// - Returns: the deployment that is due.
+    private func store(_ values: [String: String], _ engine: EngineClient) async throws -> KeptDeployment? {
         let (lines, next) = try await engine.storeVariables(ofStack: name, setting: values)
         for line in lines { Console.line(line) }
-        if deploy, next == nil || next == .deploy { return try await deployKeptFiles(Set(values.keys), engine) }
+        if deploy, next == nil || next == .deploy { return try await deployment(changing: Set(values.keys), engine) }
         if let advice = next?.advice(forStack: name) {
             if deploy, next != .wait {
                 throw CommandFailure("nothing was deployed, because the stack comes from git. \(advice)")
@@ -95,9 +114,10 @@ struct StackEnvSet: EngineCommand {
         if try await engine.get(["services"], filters, as: [Docker.Service].self).isEmpty {
             Console.error("Stack \(name) has no services yet. If you meant another, `swarmctl stack ls` lists them")
         }
+        return nil
     }
 
-    private func deployKeptFiles(_ changed: Set<String>, _ engine: EngineClient) async throws {
+    private func deployment(changing changed: Set<String>, _ engine: EngineClient) async throws -> KeptDeployment {
         let stack = try await KeptStack(name, engine)
         guard stack.exportNotes == nil else {
             throw CommandFailure(
@@ -107,6 +127,7 @@ struct StackEnvSet: EngineCommand {
         let waiting = try wait.value()
         let kept = try await KeptDeployment(stack, engine) { policy in
             policy.wait = waiting
+            policy.overrides = consent.overrides
             policy.keepsStopped = true
             policy.deploysEditedFiles = false
         }
@@ -119,8 +140,9 @@ struct StackEnvSet: EngineCommand {
                 "nothing was deployed, because more would change than the variables' settings: "
                     + "\(others.joined(separator: ", ")). `swarmctl stack edit \(name)` shows all, and deploys it")
         }
+        try review.preview.losses.confirm()
         try review.askQuestions()
-        try await kept.deployment.runInterruptibly { await kept.run() }
+        return kept.accepting(review.preview.losses)
     }
 
     private static func pair(_ text: String) -> (name: String, value: String)? {

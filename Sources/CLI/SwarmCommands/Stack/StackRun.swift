@@ -70,9 +70,11 @@ struct StackRun: ProgramCommand, WaitingCommand {
         let (written, key) = (words[0], ServiceKeys.name(for: words[0]))
         let request = try container.request(Array(words.dropFirst(words.dropFirst().first == "--" ? 2 : 1)))
         let limit = try WaitOptions.parse(timeout.map { ["--timeout=\($0)"] } ?? []).limit()
-        let plan = try await files.plan(
-            stack: stack, shipsFiles: shipFiles, service: written, overrides: try container.overrides(of: written),
-            engine
+        let repeated = try await RepeatedDeployment(files, name: stack, shipsFiles: shipFiles, engine)
+        if !quiet, let note = repeated.note { Console.error(note) }
+        var plan = try await repeated.files.plan(
+            stack: repeated.name, shipsFiles: repeated.shipsFiles, service: written,
+            overrides: try container.overrides(of: written), engine
         ) { plan in
             if !quiet, let note = plan.noteOnName { Console.error(note) }
             try files.report(plan.warnings.filter { $0.cause != .hint }, strictly: "the command did not start")
@@ -82,6 +84,8 @@ struct StackRun: ProgramCommand, WaitingCommand {
                 throw CommandFailure("the files have no service \(written)\(others)")
             }
         }
+        // A command may leave out an override file on purpose, and starts only services that do not run.
+        plan.command = nil
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
         policy.registry = try await registry.limited(to: plan, engine).choice
         (policy.wait, policy.buildsAll, policy.isStrict) = (Waiting(limit: limit, quiet: quiet), build, files.strict)

@@ -39,7 +39,7 @@ struct ContextAdd: AsyncParsableCommand {
             try store.write(key.pemRepresentation, as: "key.pem", of: name)
             let (host, engine) = try await manager(of: invitation, store)
             let request = AccessJSON.EnrolmentRequest(
-                Secret: invitation.secret, PublicKey: key.publicKey.pemRepresentation, Comment: ContextAdd.machine)
+                Secret: invitation.secret, PublicKey: key.publicKey.pemRepresentation, Comment: ClientMachine.hostName)
             let answer: AccessJSON.Enrolment = try await engine.post(["enrolment"], [], request)
             try store.write(answer.Certificate, as: "cert.pem", of: name)
             let context = StoredContext(name, host: host, description: description ?? answer.User)
@@ -66,13 +66,6 @@ struct ContextAdd: AsyncParsableCommand {
             known?.keep(invited: invitation.addresses.map { "tcp://\($0)" })
             store.remember(known, of: context.Name)
         } catch { Console.error("WARNING: the context does not know the other managers yet: \(error)") }
-    }
-
-    /// Tells administrators which key is which.
-    private static var machine: String {
-        var name = [CChar](repeating: 0, count: 256)
-        gethostname(&name, name.count - 1)
-        return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
     /// Returns the first manager that has the invitation's authority, with a client that trusts nothing else.

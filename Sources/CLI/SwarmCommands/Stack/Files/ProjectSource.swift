@@ -19,11 +19,7 @@ package struct ProjectSource: Codable, Hashable, Sendable {
     }
 
     /// The command that deploys the files again with the same images, as a shell takes it.
-    package var deployCommand: String {
-        let words = arguments { String($0.trimmingPrefix(folder + "/")) } + ["--resolve-image", "changed", name]
-        return "cd \(folder.shellWord) && swarmctl stack deploy "
-            + words.shellLine
-    }
+    package var deployCommand: String { "cd \(folder.shellWord) && swarmctl stack deploy" }
 
     /// Activates profiles until the files have all of these services. Compose's labels do not name them.
     package mutating func findProfiles(of services: Set<String>, _ engine: EngineClient) async throws {
@@ -46,17 +42,16 @@ package struct ProjectSource: Codable, Hashable, Sendable {
     }
 
     package func plan(_ engine: EngineClient) async throws -> StackPlan {
-        try await options().plan(stack: name, shipsFiles: false, engine) { _ in }
+        var plan: StackPlan = try await options().plan(stack: name, shipsFiles: false, engine) { _ in }
+        plan.command?.workingFolder = folder
+        return plan
     }
 
     private func options() throws -> ComposeOptions {
         // Many files bind `${PWD}/data`.
         setenv("PWD", folder, 1)
-        return try ComposeOptions.parse(arguments { $0 })
-    }
-
-    private func arguments(_ path: (String) -> String) -> [String] {
-        files.flatMap { ["-c", path($0)] } + envFiles.flatMap { ["--env-file", path($0)] }
-            + profiles.flatMap { ["--profile", $0] }
+        return try ComposeOptions.parse(
+            files.flatMap { ["-c", $0] } + envFiles.flatMap { ["--env-file", $0] }
+                + profiles.flatMap { ["--profile", $0] })
     }
 }

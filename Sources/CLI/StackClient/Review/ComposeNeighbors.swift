@@ -17,9 +17,10 @@ struct ComposeNeighbors {
     private var volumeNames: [String] { specs.flatMap { $0.task.container.mounts.compactMap(\.folderName) } }
     private var isTakenOver: Bool { deployed.contains { $0.Labels?[OwnLabel.migrationOrigin.name] != nil } }
 
-    /// One hint for each project, and for each container outside of projects that writes to the stack's data.
+    /// One hint for each project, and for each container outside of projects that writes to the stack's data. It omits
+    /// the facts that are ``losses(about:)``.
     func hints(about daemon: DaemonContent) -> [String] {
-        if specs.contains(where: { $0.labels[OwnLabel.migrationOrigin.name] != nil }) { return [] }
+        if isTakeOver { return [] }
         return daemon.projects.compactMap { hint(about: $0, daemon) }
             + daemon.containers(of: nil).flatMap { sharedData(of: $0, daemon) }.map {
                 "Docker's container \($0), and two writers can destroy the data. Stop it first, or label the service "
@@ -27,22 +28,67 @@ struct ComposeNeighbors {
             }
     }
 
+    /// The data that a first deployment would miss or share, of the projects with the stack's name or folder.
+    func losses(about daemon: DaemonContent) -> [DeploymentLoss] {
+        daemon.projects.filter { isReplaced($0, daemon) }.flatMap { project -> [DeploymentLoss] in
+            let facts: [(DeploymentLoss.Consent, [String])] = [
+                (.newVolumes, missedData(of: project, daemon)), (.sharedVolumes, sharedData(of: project, daemon)),
+            ]
+            return facts.filter { !$1.isEmpty }.map { consent, texts in
+                DeploymentLoss(
+                    summary: statement(texts, about: project, daemon), remedy: takeOver(of: project, daemon),
+                    consent: consent)
+            }
+        }
+    }
+
+    private var isTakeOver: Bool { specs.contains { $0.labels[OwnLabel.migrationOrigin.name] != nil } }
+
+    /// Whether this is the first deployment of the project's own files. A project without containers has no folder, and
+    /// counts by the volumes that the stack misses.
+    private func isReplaced(_ project: String, _ daemon: DaemonContent) -> Bool {
+        let containers: [Docker.ContainerSummary] = daemon.containers(of: project)
+        let folders: [String] = containers.compactMap { $0.Labels[ComposeLabels.folder] }.map(resolve)
+        return deployed.isEmpty && !isTakeOver
+            && (containers.isEmpty || project == plan.name || folders.contains { $0 == plan.projectFolder })
+    }
+
     private func hint(about project: String, _ daemon: DaemonContent) -> String? {
+        let containers = daemon.containers(of: project)
+        let missed: [String] = missedData(of: project, daemon)
+        let data: [String] = isReplaced(project, daemon) ? [] : missed + sharedData(of: project, daemon)
+        let facts: [String] = data + Set(containers.flatMap(heldPorts)).sorted()
+        if facts.isEmpty { return nil }
+        let remedy =
+            missed.isEmpty && containers.allSatisfy { successor(of: $0) == nil }
+            ? "Stop the project, or change the stack. `swarmctl migrate compose` shows how to move projects here"
+            : takeOver(of: project, daemon) + " instead of deploying it"
+        return "\(statement(facts, about: project, daemon)). \(remedy)"
+    }
+
+    private func statement(_ facts: [String], about project: String, _ daemon: DaemonContent) -> String {
+        let runs: Bool = daemon.containers(of: project).contains(where: \.isUp)
+        let state: String = (runs ? "runs" : "is stopped") + (daemon.isDocker ? " under Docker" : " on this node")
+        return "Compose project \(project) \(state): \(facts.joined(separator: "; "))"
+    }
+
+    private func takeOver(of project: String, _ daemon: DaemonContent) -> String {
+        let runs: Bool = daemon.containers(of: project).contains(where: \.isUp)
+        return "To move the project here with its data, run \(runs ? "" : "`docker compose up -d` and then ")"
+            + "`swarmctl migrate compose --take-over \(project)`"
+    }
+
+    /// At most one clause.
+    private func missedData(of project: String, _ daemon: DaemonContent) -> [String] {
         let containers = daemon.containers(of: project)
         let leftOver = daemon.volumes.filter { containers.isEmpty && $0.Labels?[ComposeLabels.project] == project }
         let unmounted = leftOver.filter { misses(leftOver: $0.Name, of: project) }.map { "volume \($0.Name)" }
         let missed = Set(containers.flatMap { missedVolumes(of: $0, daemon) } + unmounted).sorted()
-        var facts = missed.isEmpty ? [] : ["the stack does not get the data in " + missed.joined(separator: ", ")]
-        facts += Set(containers.flatMap { sharedData(of: $0, daemon) + heldPorts(of: $0) }).sorted()
-        if facts.isEmpty { return nil }
-        let runs = containers.contains(where: \.isUp)
-        let remedy =
-            missed.isEmpty && containers.allSatisfy { successor(of: $0) == nil }
-            ? "Stop the project, or change the stack. `swarmctl migrate compose` shows how to move projects here"
-            : "To move the project here with its data, run \(runs ? "" : "`docker compose up -d` and then ")"
-                + "`swarmctl migrate compose --take-over \(project)` instead of deploying it"
-        let state = (runs ? "runs" : "is stopped") + (daemon.isDocker ? " under Docker" : " on this node")
-        return "Compose project \(project) \(state): \(facts.joined(separator: "; ")). \(remedy)"
+        return missed.isEmpty ? [] : ["the stack does not get the data in " + missed.joined(separator: ", ")]
+    }
+
+    private func sharedData(of project: String, _ daemon: DaemonContent) -> [String] {
+        Set(daemon.containers(of: project).flatMap { sharedData(of: $0, daemon) }).sorted()
     }
 
     /// The container's service in the plan, if its project has the stack's name or folder.

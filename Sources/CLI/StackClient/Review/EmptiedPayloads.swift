@@ -7,16 +7,17 @@ import DockerSchema
 struct EmptiedPayloads {
     let survey: StackSurvey
 
-    var refusals: [String] { emptied(survey.plan.secrets, .secrets) + emptied(survey.plan.configs, .configs) }
+    var losses: [DeploymentLoss] { emptied(survey.plan.secrets, .secrets) + emptied(survey.plan.configs, .configs) }
 
-    private func emptied(_ payloads: [PayloadPlan], _ kind: StackObjects.PayloadKind) -> [String] {
-        payloads.compactMap { payload -> String? in
+    private func emptied(_ payloads: [PayloadPlan], _ kind: StackObjects.PayloadKind) -> [DeploymentLoss] {
+        payloads.compactMap { payload -> DeploymentLoss? in
             guard case .created(_, let data, _) = payload.source, data.isEmpty,
                 replaced(by: payload.name, kind).contains(where: { hasContent($0, kind) })
             else { return nil }
-            return
-                "\(payload.place): \(kind.singular) \(Self.stem(of: payload.name)) would become empty, but is deployed "
-                + "with content: check its file or variable. If that is intended, add --allow-loss, or deploy once without it"
+            return DeploymentLoss(
+                summary:
+                    "\(kind.singular) \(Self.stem(of: payload.name)) would become empty, but is deployed with content",
+                remedy: "Check its file or variable (\(payload.place.lineDescription)), deploy once without it")
         }
     }
 

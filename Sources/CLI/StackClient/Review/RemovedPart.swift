@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 
 /// Something that a deployed service has, and that a deployment takes away. Pure.
-struct StackLoss: Hashable {
+struct RemovedPart: Hashable {
     enum Subject: Hashable {
         /// `source` is a volume's name, the path of a bind, or empty for a volume without a name. `replacement` is the
         /// volume that the files mount at the same place.
@@ -32,12 +32,12 @@ struct StackLoss: Hashable {
     /// Hosts and ports that move to another service of the plan are no loss, nor are such volumes of a pruned service.
     ///
     /// - Parameter deployed: the stack's services that the deployment updates or removes.
-    static func all(by plan: StackPlan, of deployed: [Docker.ServiceSpec]) -> [StackLoss] {
+    static func all(by plan: StackPlan, of deployed: [Docker.ServiceSpec]) -> [RemovedPart] {
         let wanted = plan.services.map { Docker.ServiceSpec($0.spec) }
         let hosts = Set(plan.services.flatMap(\.spec.httpClaims).map(\.description))
         let ports = Set(wanted.flatMap { spec in spec.ports.map { $0.identity(in: spec) } })
         let sources = Set(wanted.flatMap(\.dataMounts).map(\.dataSource)).subtracting([""])
-        var losses: [StackLoss] = []
+        var losses: [RemovedPart] = []
         for old in deployed {
             let name = old.Name ?? ""
             var subjects: [Subject] = []
@@ -62,7 +62,7 @@ struct StackLoss: Hashable {
                     .port(published: port.PublishedPort ?? 0, target: port.TargetPort ?? 0, protocol: port.transport))
             }
             var seen: Set<Subject> = []
-            losses += subjects.filter { seen.insert($0).inserted }.map { StackLoss(service: name, subject: $0) }
+            losses += subjects.filter { seen.insert($0).inserted }.map { RemovedPart(service: name, subject: $0) }
         }
         return losses
     }
@@ -86,7 +86,7 @@ struct StackLoss: Hashable {
 
 // MARK: - Causes
 
-extension StackLoss {
+extension RemovedPart {
     /// A part of the files that the reader ignores.
     enum Cause: Hashable {
         case nearMiss(NearMiss)
@@ -182,12 +182,89 @@ extension Docker.Mount {
         "/" + (path ?? "").split(separator: "/").joined(separator: "/")
     }
 
-    fileprivate var settings: [StackLoss.VolumeSetting] {
-        var found: [StackLoss.VolumeSetting] = []
+    fileprivate var settings: [RemovedPart.VolumeSetting] {
+        var found: [RemovedPart.VolumeSetting] = []
         if !VolumeDefinition(driver: VolumeOptions?.DriverConfig?.Name ?? "").driver.isEmpty { found.append(.driver) }
         if VolumeOptions?.DriverConfig?.Options?.isEmpty == false { found.append(.options) }
         if VolumeOptions?.Labels?[BackupPolicy.Label.repository.rawValue] != nil { found.append(.backup) }
         if VolumeOptions?.Labels?[Standby.label] ?? Standby.off != Standby.off { found.append(.standby) }
         return found
+    }
+}
+
+// MARK: - Texts
+
+extension RemovedPart {
+    /// One loss or notice for each service and cause. A part that the files drop on purpose is no loss.
+    static func review(_ parts: [RemovedPart], by plan: StackPlan) -> (losses: [DeploymentLoss], notices: [String]) {
+        var groups: [(service: String, cause: Cause?, subjects: [Subject])] = []
+        for part in parts {
+            let cause: Cause? = part.cause(in: plan)
+            // Pruning prints its own line.
+            if case .service = part.subject, cause == nil { continue }
+            if let index = groups.lastIndex(where: { $0.service == part.service && $0.cause == cause }) {
+                groups[index].subjects.append(part.subject)
+            } else {
+                groups.append((part.service, cause, [part.subject]))
+            }
+        }
+        var losses: [DeploymentLoss] = []
+        var notices: [String] = []
+        for (service, cause, subjects) in groups {
+            let list: String = text(of: subjects)
+            guard let cause else {
+                notices.append("service \(service) loses \(list)")
+                continue
+            }
+            var effect: String = "lose \(list)"
+            if case .service? = subjects.first { effect = "be removed" }
+            losses.append(loss("service \(service) would \(effect)", by: cause))
+        }
+        return (losses, notices)
+    }
+
+    private static func loss(_ harm: String, by cause: Cause) -> DeploymentLoss {
+        switch cause {
+        case .proxySettings(let warning):
+            return DeploymentLoss(
+                summary: "\(harm), because \(warning.message)", remedy: "To give the host up, write `x-http: []` there")
+        case .nearMiss(let miss):
+            var advice: String = "Write \(miss.meant)"
+            if miss.isMisplaced {
+                advice += miss.meant == HTTPRoute.label ? " below deploy.labels" : " directly below the service"
+                if miss.meant == "services" { advice = "Move it directly below services" }
+            }
+            return DeploymentLoss(
+                summary: "\(harm), because \(miss.path) (\(miss.place.lineDescription)) is ignored", remedy: advice)
+        }
+    }
+
+    /// Consecutive ports become a range.
+    private static func text(of subjects: [Subject]) -> String {
+        var parts: [String] = []
+        var ports: [String: Set<UInt16>] = [:]
+        for subject in subjects {
+            switch subject {
+            case .mount("", let target, _): parts.append("the unnamed volume at \(target)")
+            case .mount(let source, let target, _):
+                parts.append("\(source.hasPrefix("/") ? "the bind of" : "volume") \(source) at \(target)")
+            case .setting(let setting, let volume): parts.append("\(setting.rawValue) of volume \(volume)")
+            case .subpath(let path, let volume): parts.append("subpath \(path) of volume \(volume)")
+            case .host(let claim): parts.append("host name \(claim)")
+            case .port(0, let target, let transport): parts.append("the published port for \(target)/\(transport)")
+            case .port(let published, _, let transport): ports[transport, default: []].insert(published)
+            case .service: break
+            }
+        }
+        for (transport, numbers) in ports.sorted(by: { $0.key < $1.key }) {
+            for first in numbers.sorted() where !numbers.contains(first - 1) {
+                var last = first
+                while last < UInt16.max, numbers.contains(last + 1) { last += 1 }
+                parts.append(
+                    first == last
+                        ? "published port \(first)/\(transport)" : "published ports \(first)-\(last)/\(transport)")
+            }
+        }
+        return parts.joined(separator: ", ")
     }
 }

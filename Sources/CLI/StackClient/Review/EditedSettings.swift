@@ -1,0 +1,74 @@
+import ClusterModel
+import Compose
+import DockerSchema
+
+/// The settings that `stack edit` or the dashboard has changed, which other files must not undo unasked. Pure.
+struct EditedSettings {
+    private let edits: [String: StackOrigin.Edit]
+
+    init(_ edits: [String: StackOrigin.Edit]) { self.edits = edits }
+
+    private static func byDigest(_ settings: [String: WrittenSetting]) -> [String: WrittenSetting] {
+        Dictionary(settings.map { (DeployedInputs.digest($0.key), $0.value) }) { first, _ in first }
+    }
+
+    /// Adds the changes of one more edit, and drops those that it takes back.
+    ///
+    /// - Parameter original: nil if the files before the edit are not known.
+    func adding(from original: [String: WrittenSetting]?, to edited: [String: WrittenSetting])
+        -> [String: StackOrigin.Edit]
+    {
+        let old: [String: WrittenSetting] = Self.byDigest(original ?? edited)
+        let new: [String: WrittenSetting] = Self.byDigest(edited)
+        var result: [String: StackOrigin.Edit] = edits
+        for (key, setting) in old.merging(new, uniquingKeysWith: { first, _ in first }) where result[key] == nil {
+            result[key] = StackOrigin.Edit(
+                path: setting.path, before: old[key].map { DeployedInputs.digest($0.written) }, after: nil)
+        }
+        for key in result.keys { result[key]?.after = new[key].map { DeployedInputs.digest($0.written) } }
+        return result.filter { $0.value.before != $0.value.after }
+    }
+
+    /// Whether the edit is of a service that the files lack, and that stays.
+    static func isLeftAlone(_ edit: StackOrigin.Edit, by plan: StackPlan, prunes: Bool) -> Bool {
+        guard let key = WrittenSetting.inService(edit.path)?.key else { return false }
+        return !prunes && !plan.services.contains { $0.key == key }
+    }
+
+    /// The edits that the plan's files lack, unless the running services would not notice.
+    func undone(by plan: StackPlan, running: [Docker.ServiceSpec], prunes: Bool) -> [DeploymentLoss] {
+        if edits.isEmpty || running.isEmpty { return [] }
+        let settings: [String: WrittenSetting] = Self.byDigest(plan.settings)
+        let lacking = edits.filter { key, edit in
+            let digests: [String?] = [settings[key]?.written, settings[key]?.text].map {
+                $0.map { DeployedInputs.digest($0) }
+            }
+            return !digests.contains(edit.after) && !Self.isLeftAlone(edit, by: plan, prunes: prunes)
+        }
+        let subjects = Set(lacking.values.map(\.path)).compactMap { Self.subject(at: $0, in: plan, running) }
+        let remedy: String =
+            plan.checkout == nil
+            ? "Copy the edited files here with `swarmctl stack files \(plan.name) --to . --force`"
+            : "Commit the edit, which `swarmctl stack files \(plan.name)` shows"
+        return Set(subjects).sorted().map {
+            DeploymentLoss(
+                summary: "the edit of \($0) in the dashboard or by `stack edit` would be undone", remedy: remedy)
+        }
+    }
+
+    /// Names the setting at a path; nil if the deployment does not change it, as it is only spelt in another way.
+    private static func subject(at path: String, in plan: StackPlan, _ running: [Docker.ServiceSpec]) -> String? {
+        guard let (key, field) = WrittenSetting.inService(path) else {
+            // The declaration of a volume or network belongs to a service's setting, which has its own edit.
+            return path.split(separator: ".").count > 2 ? path : nil
+        }
+        let name: String = "\(plan.name)_\(key)"
+        let old: Docker.ServiceSpec? = running.first { $0.Name == name }
+        let new: Docker.ServiceSpec? = plan.service(named: name).map { Docker.ServiceSpec($0.spec) }
+        guard let old, let new else { return old == nil && new == nil ? nil : "service \(name)" }
+        let texts: [[String: String]] = [old, new].map { spec in
+            SpecFields(spec) { $0 }.texts.filter { $0.key == field || $0.key.hasPrefix(field + ".") }
+        }
+        return texts[0] == texts[1] && !texts[0].isEmpty ? nil : "\(field) of service \(name)"
+    }
+}

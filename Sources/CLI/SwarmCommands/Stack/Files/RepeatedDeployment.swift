@@ -1,0 +1,138 @@
+import Compose
+import FoundationEssentials
+import Primitives
+import StackClient
+import SwarmClient
+
+/// The options of a command without `-c`, completed by those of the stack's last deployment from the working folder.
+/// Typed options win.
+struct RepeatedDeployment {
+    private(set) var files: ComposeOptions
+    /// Nil leaves the name to the files.
+    private(set) var name: String?
+    private(set) var shipsFiles: Bool
+    /// The options that were added, as a shell takes them.
+    private(set) var words: [String] = []
+
+    var note: String? { words.isEmpty ? nil : "Repeating the last deployment from this folder: \(words.shellLine)" }
+
+    /// - Throws: ``CommandFailure`` if the folder has deployed several stacks, or an env file is gone.
+    init(_ typed: ComposeOptions, name: String?, shipsFiles: Bool, _ engine: EngineClient) async throws {
+        files = typed
+        self.name = name
+        self.shipsFiles = shipsFiles
+        guard typed.composeFile.isEmpty else { return }
+        // A pipe can be read only once.
+        var probe: ComposeOptions = typed
+        probe.envFile = typed.envFile.filter(ComposeOptions.isRepeatable)
+        let own = try name == nil ? probe.defaultStack() : nil
+        let shell: [String: String] = ProcessInfo.processInfo.environment
+        // A script may choose its stack by this variable, as by an argument.
+        let isChosen: Bool =
+            own?.source == .variable && (shell["COMPOSE_PROJECT_NAME"] != nil || !typed.envFile.isEmpty)
+        let found: (stack: String, last: FolderDeployment)?
+        do {
+            found = try await Self.last(of: name ?? own?.name, orOfAnyStack: name == nil && !isChosen, probe, engine)
+        } catch let failure as CommandFailure where failure.disconnection != nil {
+            // Faults of the files are reported first, and then this one.
+            return
+        }
+        guard let (stack, last) = found else { return }
+        try adopt(last, usual: try? probe.names, shell: shell)
+        if name == nil, stack != own?.name, last.namesStack {
+            self.name = stack
+            words.append(stack)
+        }
+    }
+
+    /// The stack that the working folder stands for, and its last deployment from there.
+    ///
+    /// - Parameter known: the typed name, or the one that the files give.
+    static func last(of known: String?, orOfAnyStack: Bool, _ typed: ComposeOptions, _ engine: EngineClient)
+        async throws -> (stack: String, last: FolderDeployment)?
+    {
+        var stacks: [EngineClient.KnownStack] = orOfAnyStack ? try await engine.origins(ofStack: nil) : []
+        if let known, !stacks.contains(where: { $0.name == known }) {
+            stacks += try await engine.origins(ofStack: known)
+        }
+        let here: String = FileManager.default.currentDirectoryPath
+        let hasOwnFiles: Bool = (try? typed.names) != nil
+        var found = stacks.compactMap { stack -> (stack: EngineClient.KnownStack, last: FolderDeployment)? in
+            let last = stack.origin.folders.first { last in
+                if last.isForeign { return false }
+                if stack.name == known { return last.folder == here || last.workingFolder == here }
+                // Another machine may have another project at this path.
+                return last.client == ClientMachine.hostName
+                    && (last.folder == here || last.workingFolder == here && !hasOwnFiles)
+            }
+            return last.map { (stack, $0) }
+        }
+        if found.contains(where: \.stack.hasServices) { found.removeAll { !$0.stack.hasServices } }
+        // Where no command has said more than the files, they name the stack, also if that name has changed.
+        if !found.contains(where: { $0.last.namesStack || $0.last.namesFiles || !$0.last.envFiles.isEmpty }) {
+            found.removeAll { $0.stack.name != known }
+        }
+        guard found.count <= 1 else {
+            throw CommandFailure(
+                "this folder has deployed several stacks: add one of the names "
+                    + found.map(\.stack.name).sorted().joined(separator: ", "), status: .wrongUsage)
+        }
+        return found.first.map { ($0.stack.name, $0.last) }
+    }
+
+    /// - Parameter usual: the files that the command reads without `-c`.
+    private mutating func adopt(_ last: FolderDeployment, usual: [String]?, shell: [String: String]) throws {
+        let here: String = FileManager.default.currentDirectoryPath
+        func shown(_ path: String) -> String { String(path.trimmingPrefix(here + "/")) }
+        if files.envFile.isEmpty {
+            files.envFile = last.envFiles.map(shown)
+            if let gone = files.envFile.first(where: { !ComposeOptions.isRepeatable($0) }) {
+                throw CommandFailure(
+                    "the last deployment from this folder had --env-file \(gone), which is gone: give --env-file "
+                        + "again, or name the compose files with -c", status: .wrongUsage)
+            }
+            words += files.envFile.flatMap { ["--env-file", $0] }
+        }
+        if files.profile.isEmpty, shell["COMPOSE_PROFILES"] == nil {
+            files.profile = last.profiles
+            words += files.profile.flatMap { ["--profile", $0] }
+        }
+        if files.edition == nil, let year = last.edition {
+            files.edition = try Edition.option(year)
+            words += ["--edition", year]
+        }
+        if !shipsFiles, last.shipsFiles {
+            shipsFiles = true
+            words.append("--ship-files")
+        }
+        // A deleted override file is left out, as under Compose. A link may lead to another release by now.
+        let named: [String] = last.files.filter(ComposeOptions.isRepeatable).map(shown)
+        guard last.namesFiles, shell[ProjectFiles.variable] == nil, named.first == last.files.first.map(shown),
+            ComposeOptions.namingFolder(of: named.first) == last.folder, named != usual
+        else { return }
+        files.composeFile = named
+        words = named.flatMap { ["-c", $0] } + words
+    }
+}
+
+extension ComposeOptions {
+    /// Whether a later command reads the same file at this path, unlike at that of a pipe.
+    fileprivate static func isRepeatable(_ path: String) -> Bool {
+        namingFolder(of: path) != nil && FileManager.default.fileExists(atPath: path)
+    }
+
+    /// The options for a later ``RepeatedDeployment``.
+    func command(reading names: [String], namesStack: Bool, shipsFiles: Bool) -> FolderDeployment {
+        let here: String = FileManager.default.currentDirectoryPath
+        var command = FolderDeployment(
+            folder: Self.namingFolder(of: names.first) ?? here, workingFolder: here, client: ClientMachine.hostName,
+            files: Self.paths(of: names))
+        command.namesFiles = !composeFile.isEmpty
+        command.namesStack = namesStack
+        command.envFiles = Self.paths(of: envFile)
+        command.profiles = profile
+        command.edition = edition?.rawValue
+        command.shipsFiles = shipsFiles
+        return command
+    }
+}
