@@ -87,6 +87,7 @@ extension DeploymentReview {
         notices += values.filter { !$0.stops }.map { "deployed although \($0.loss.summary)" }
         if !survey.deployed.isEmpty { losses += last.hiddenLines(in: plan) }
         losses += try await OverriddenLines.losses(in: survey, engine)
+        losses += try await SkippedStartSteps.losses(in: survey, engine)
         let parts: [RemovedPart] = RemovedPart.all(by: plan, of: concerned).filter { part in
             !renamings.contains { $0.explains(part) }
         }
