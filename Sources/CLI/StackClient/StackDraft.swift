@@ -180,6 +180,8 @@ package struct StackDraftPreview: Codable, Hashable {
     /// The output of `stack diff`, with its warnings.
     var text: String
     var isSame: Bool
+    /// Whether the deployment would be refused, whatever the user agrees to.
+    var isRefused: Bool
     /// Identifies the draft and the stack's state, see ``StackDraft/seen``.
     var seen: String
     /// The command that deploys the same text.
@@ -223,7 +225,8 @@ extension EngineClient {
         let pairs = (draft.variables ?? [:]).keys.sorted().map { "\($0)=VALUE" }.joined(separator: " ")
         let storing = pairs.isEmpty ? "" : "swarmctl stack env set \(draft.name) \(pairs) && "
         return StackDraftPreview(
-            text: text.withLock { $0 }, isSame: !review.preview.hasChanges, seen: kept.fingerprint,
+            text: text.withLock { $0 }, isSame: !review.preview.hasChanges, isRefused: review.preview.isRefused,
+            seen: kept.fingerprint,
             command: "\(storing)swarmctl stack \(command) \(draft.prune == true ? "--prune " : "")\(draft.name)",
             questions: review.preview.losses.map(\.question) + review.questions, version: kept.stack.project.version,
             dotEnv: pairs.isEmpty ? nil : kept.stack.project.dotEnvText)

@@ -102,6 +102,7 @@ function deployView(closed, edited = "") {
       }
       output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));
       put(line, answer.command);
+      if (answer.isRefused) return tell("bad", "The deployment would be refused:");
       tell("", answer.isSame ? "Deploying changes nothing." : "Deploying changes this:");
       if (JSON.stringify(draft) === JSON.stringify(typed())) {
         offer({...draft, seen: answer.seen, accepted: answer.questions, version: answer.version, dotEnv: answer.dotEnv});

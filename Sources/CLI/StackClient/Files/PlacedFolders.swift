@@ -12,8 +12,8 @@ struct PlacedFolders {
     var plan: StackPlan
     /// The binds whose new source is missing or empty, while the former one has files.
     let emptiedBinds: [DeploymentLoss]
-    /// The other losses of data.
-    var losses: [DeploymentLoss] = []
+    /// The written volumes that give way to an empty one, because a relative path has changed.
+    let losses: [DeploymentLoss]
     /// The paths of the stack's binds before the deployment; nil if the managers do not tell.
     let known: Set<String>?
 
@@ -32,6 +32,9 @@ struct PlacedFolders {
         }
         hints += folders.chooseVolumes(in: &plan)
         engine.output.warn(of: hints)
+        let replaced: [ReplacedFolder] = folders.replacedFolders(in: plan, prunes: policy.prunes)
+        losses = try await folders.losses(among: replaced, inStack: plan.name, engine)
+        plan.replacedVolumes = Set(replaced.map(\.former.volume))
         let (refusals, notices) = folders.markBinds(in: &plan)
         notices.forEach(engine.output.warning)
         plan.labelGroups()

@@ -64,7 +64,9 @@ struct VolumeRenaming: Hashable {
     static func all(in survey: StackSurvey, _ engine: EngineClient) async throws -> [VolumeRenaming] {
         let deployed = survey.deployed
         let ids = Set(deployed.map(\.ID))
-        let mounts = survey.slotVolumes.filter { $0.Written && ids.contains($0.ServiceID) }
+        let mounts = survey.slotVolumes.filter {
+            $0.Written && ids.contains($0.ServiceID) && !survey.plan.replacedVolumes.contains($0.Volume)
+        }
         if mounts.isEmpty { return [] }
         return all(
             from: deployed.map(\.Spec), mounts, to: survey.plan.services.map(\.spec),
