@@ -102,6 +102,13 @@ class EditorInTheDashboard(LabCase):
         self.becomes(self.visit, "not the first")
         self.assertEqual(self.swarmctl(*inside, "echo $PASSWORD $(cat /data/orders)").text, f"{password} 17")
 
+    def test_user_chooses_files_and_folders_under_a_free_name(self) -> None:
+        other = {"image": IMAGE, "command": "sleep 1d", "stop_signal": "KILL", "ports": [f"{self.port}:80"]}
+        self.deploy({"services": {"web": other}}, stack=f"{self.name}other")
+        self.browse("choose", image=IMAGE, other=f"{self.name}other", port=self.port)
+        script = "touch /data/f /app.data/f && cat /Caddyfile /motd"
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_db.1", "sh", "-c", script).text, "texttext")
+
     @unittest.skipUnless(CATALOGUE.is_dir(), f"there are no other people's templates in {CATALOGUE}")
     def test_files_of_a_catalogue_reach_a_difference(self) -> None:
         templates = [template(folder) for folder in sorted(CATALOGUE.iterdir())]

@@ -95,6 +95,33 @@ const stories = {
     await shoot("stopped");
   },
 
+  async choose() {
+    const source = volumes => `services: {db: {image: "${given.image}", command: sleep 1d, stop_signal: KILL, volumes: [${volumes}]}}`;
+    const deployButton = () => all(".editor .primary")[0];
+    await press("Deploy a stack");
+    await type("[name=stack]", given.other);
+    await type("[name=compose]", source("./Caddyfile:/Caddyfile, ./app.data:/app.data, ./motd:/motd, ./data:/data"));
+    await press("Show the difference");
+    await see("[role=status] a", `Edit ${given.other}`);
+    await type("[name=stack]", stack);
+    await press("Show the difference");
+    await see("[role=status]", "add the file");
+    await shoot("kinds");
+    await press("app.data is a folder");
+    for (const choice of ["Add Caddyfile", "motd is a file"]) {
+      await press(choice);
+      await paste("text");
+    }
+    await deployDraft(`+ service ${stack}_db`);
+    await until("no more choices", () => !text(".kinds"));
+    // The page may deploy its own stack again.
+    await press("compose.yml");
+    await type("[name=compose]", composeText().replace("image:", `ports: ["${given.port}:80"], image:`));
+    await press("Show the difference");
+    await see("[role=status]", "would be refused");
+    must("a refused draft cannot be deployed", deployButton().disabled);
+  },
+
   async start() {
     await press("Stacks");
     await see("td", "stopped");
