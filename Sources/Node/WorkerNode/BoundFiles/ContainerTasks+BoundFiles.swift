@@ -3,7 +3,7 @@ public import ClusterModel
 import ContainerRuntime
 import LinuxSystem
 import Logging
-import Primitives
+public import Primitives
 
 /// See ``BoundFiles``.
 extension ContainerTasks {
