@@ -9,7 +9,7 @@ enum PassedSignals {
 
     /// Starts the child, and forwards the signals to it until `wait` returns. They then act as before.
     static func pass(toChild start: () throws -> pid_t, until wait: (pid_t) -> Int32) throws -> Int32 {
-        var formerActions = [sigaction](repeating: sigaction(), count: numbers.count)
+        var formerActions = Array(repeating: sigaction(), count: numbers.count)
         for (index, number) in numbers.enumerated() { sigaction(number, nil, &formerActions[index]) }
         defer { for (index, number) in numbers.enumerated() { sigaction(number, &formerActions[index], nil) } }
         return wait(try forward(toChild: start))
