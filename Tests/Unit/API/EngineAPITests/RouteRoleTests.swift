@@ -24,7 +24,7 @@ import Testing
     private static let digest = "sha256:" + String(repeating: "0", count: 64)
 
     static let forEveryone = [
-        "GET /whoami", "POST /whoami/ticket", "POST /whoami/login", "GET /sources", "GET /_ping",
+        "GET /whoami", "POST /whoami/ticket", "POST /whoami/login", "GET /sources", "GET /stacks/origins", "GET /_ping",
         "HEAD /_ping", "GET /version", "GET /info",
         "GET /plugins", "GET /events?until=1", "GET /metrics",
         "GET /swarm", "GET /swarm/http", "GET /swarm/volumes", "GET /swarm/volumes/slots", "GET /nodes",

@@ -268,15 +268,14 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
                 == String(repeating: "b", count: 64))
     }
 
-    @Test func theNextDeploymentNamesEveryFile() throws {
+    @Test func theSourceHasEveryFileForTheNextDeployment() throws {
         var container = try ComposeMachine.container()
         container.Config.Labels?[ComposeLabels.folder] = "/srv/my shop"
         container.Config.Labels?[ComposeLabels.files] = "deploy/base.yml,/etc/shop.yml"
         let source = ProjectSource("shop", [container], files: [], envFiles: []) { $0 == "/srv/my shop/.env" }
-        #expect(
-            source.deployCommand
-                == "cd '/srv/my shop' && swarmctl stack deploy -c deploy/base.yml -c /etc/shop.yml --env-file .env "
-                + "--resolve-image changed shop")
+        #expect(source.files == ["/srv/my shop/deploy/base.yml", "/etc/shop.yml"])
+        #expect(source.envFiles == ["/srv/my shop/.env"])
+        #expect(source.deployCommand == "cd '/srv/my shop' && swarmctl stack deploy")
         let stated = ["worker": ["all", "jobs"], "debug": ["all"]]
         #expect(ProjectSource.profiles(for: ["db", "worker"], among: stated) == ["jobs"])
     }

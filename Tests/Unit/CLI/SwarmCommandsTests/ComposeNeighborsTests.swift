@@ -56,11 +56,15 @@ import Testing
         return DaemonContent(isDocker: true, volumes: [volume])
     }
 
-    @Test func aProjectGetsOneHintWithAllThatTheStackMisses() throws {
+    @Test func aProjectStopsTheFirstDeploymentAndLaterGetsOneHint() throws {
         let port = Docker.Port(IP: "0.0.0.0", PrivatePort: 80, PublicPort: 8080, portType: "tcp")
         let docker = daemon("shop_data:/data", "0a1b:/cache", "shop_share:/share", "/srv/shop/files:/files", port: port)
+        var new = try stack()
+        #expect(new.losses(about: docker).map(\.consent) == [.newVolumes, .sharedVolumes])
+        #expect(new.hints(about: docker).map { $0.contains("Docker: old holds port 8080/tcp. ") } == [true])
+        new.deployed = new.plan.services.map { Docker.ServiceSpec($0.spec) }
         #expect(
-            try stack().hints(about: docker) == [
+            new.findings(about: docker) == [
                 "Compose project shop runs under Docker: the stack does not get the data in the volume at /cache of old, "
                     + "volume shop_data; old also writes to /srv/shop/files; old holds port 8080/tcp. To move the project "
                     + "here with its data, run \(Self.takeOver) instead of deploying it"
@@ -69,50 +73,50 @@ import Testing
 
     @Test func theNameOrTheFolderRelatesAProjectWithTheSameService() throws {
         let docker = daemon("shop_data:/data")
-        #expect(try stack("shop", in: "/opt/new").hints(about: docker).count == 1)
-        #expect(try stack("prod").hints(about: docker).count == 1)
-        #expect(try stack("prod").hints(about: daemon("shop_data:/data", service: "other")).isEmpty)
+        #expect(try stack("shop", in: "/opt/new").findings(about: docker).count == 1)
+        #expect(try stack("prod").findings(about: docker).count == 1)
+        #expect(try stack("prod").findings(about: daemon("shop_data:/data", service: "other")).isEmpty)
         var elsewhere = try stack("prod", in: "/mnt/v2")
-        #expect(elsewhere.hints(about: docker).isEmpty)
+        #expect(elsewhere.findings(about: docker).isEmpty)
         elsewhere.resolve = { $0.replacing("/srv/shop", with: "/mnt/v2") }
-        #expect(elsewhere.hints(about: docker).count == 1)
+        #expect(elsewhere.findings(about: docker).count == 1)
     }
 
     @Test func aVolumeOfTheOwnDaemonIsSharedAndNotMissed() throws {
         let running = daemon("shop_data:/data", isDocker: false)
         #expect(
-            try stack().hints(about: running).first?.contains("node: old also writes to volume shop_data. ") == true)
+            try stack().findings(about: running).first?.contains("node: old also writes to volume shop_data. ") == true)
         let stopped = daemon("shop_data:/data", "/srv/shop/files:/files", state: "exited", isDocker: false)
-        #expect(try stack().hints(about: stopped).isEmpty)
-        #expect(try stack("prod").hints(about: stopped).first?.contains("the data in volume shop_data. ") == true)
+        #expect(try stack().findings(about: stopped).isEmpty)
+        #expect(try stack("prod").findings(about: stopped).first?.contains("the data in volume shop_data. ") == true)
     }
 
     @Test(arguments: ["shop", "prod"]) func aStoppedProjectCountsUntilTheStackHasItsOwnData(name: String) throws {
         for docker in [daemon("shop_data:/data", state: "exited"), leftOver("shop_data")] {
             var new = try stack(name)
             #expect(
-                new.hints(about: docker).first?.contains("`docker compose up -d` and then \(Self.takeOver)") == true)
+                new.findings(about: docker).first?.contains("`docker compose up -d` and then \(Self.takeOver)") == true)
             new.volumes = ["\(name)_data"]
-            #expect(new.hints(about: docker).isEmpty)
-            #expect(new.hints(about: daemon("shop_data:/data")).count == 1)
+            #expect(new.findings(about: docker).isEmpty)
+            #expect(new.findings(about: daemon("shop_data:/data")).count == 1)
         }
-        #expect(try stack(name).hints(about: leftOver("shop_unused")).isEmpty)
+        #expect(try stack(name).findings(about: leftOver("shop_unused")).isEmpty)
         var deployed = try stack(name)
-        #expect(deployed.hints(about: daemon("0a1b:/cache", state: "exited")).count == 1)
+        #expect(deployed.findings(about: daemon("0a1b:/cache", state: "exited")).count == 1)
         deployed.deployed = deployed.plan.services.map { Docker.ServiceSpec($0.spec) }
-        #expect(deployed.hints(about: daemon("0a1b:/cache", state: "exited")).isEmpty)
+        #expect(deployed.findings(about: daemon("0a1b:/cache", state: "exited")).isEmpty)
     }
 
     @Test func aTakeOverGetsNoHintUnlessTheProjectRunsAgain() throws {
         var (takeOver, next) = (try stack(), try stack())
         takeOver.plan.services[0].spec.labels[OwnLabel.migrationOrigin.name] = "shop"
-        #expect(takeOver.hints(about: daemon("shop_data:/data")).isEmpty)
+        #expect(takeOver.findings(about: daemon("shop_data:/data")).isEmpty)
         next.deployed = takeOver.plan.services.map { Docker.ServiceSpec($0.spec) }
-        #expect(next.hints(about: daemon("shop_data:/data", state: "exited")).isEmpty)
-        #expect(next.hints(about: leftOver("shop_data")).isEmpty)
-        #expect(next.hints(about: daemon("shop_data:/data")).count == 1)
+        #expect(next.findings(about: daemon("shop_data:/data", state: "exited")).isEmpty)
+        #expect(next.findings(about: leftOver("shop_data")).isEmpty)
+        #expect(next.findings(about: daemon("shop_data:/data")).count == 1)
         (next.deployed, next.volumes) = ([], ["shop_data"])
-        #expect(next.hints(about: daemon("shop_data:/data", "0a1b:/cache", state: "exited")).isEmpty)
+        #expect(next.findings(about: daemon("shop_data:/data", "0a1b:/cache", state: "exited")).isEmpty)
     }
 
     @Test(arguments: [
@@ -122,7 +126,7 @@ import Testing
     ])
     func anyProjectMayHoldAPort(address: String, number: Int, transport: String, isHeld: Bool) throws {
         let port = Docker.Port(IP: address, PrivatePort: 1, PublicPort: UInt16(number), portType: transport)
-        let hints = try stack().hints(about: daemon(port: port, project: "blog"))
+        let hints = try stack().findings(about: daemon(port: port, project: "blog"))
         #expect(
             hints.map { $0.contains("old holds port \(number)/\(transport). Stop the project") }
                 == (isHeld ? [true] : []))
@@ -131,20 +135,28 @@ import Testing
     @Test func aRouteNeedsThePortsOfTheFrontDoor() throws {
         let routed = try stack(file: "services: {web: {image: web, x-http: {host: a.test, port: 80}}}")
         let port = Docker.Port(PrivatePort: 443, PublicPort: 443, portType: "tcp")
-        #expect(routed.hints(about: daemon(port: port, project: "proxy")).count == 1)
+        #expect(routed.findings(about: daemon(port: port, project: "proxy")).count == 1)
     }
 
     @Test func anyContainerOfDockerCountsIfBothWriteToAFolder() throws {
         var new = try stack()
         let writer = daemon("/srv/shop/files:/in", project: nil)
         #expect(
-            new.hints(about: writer).first?.hasPrefix("Docker's container old also writes to /srv/shop/files, ") == true
+            new.findings(about: writer).first?.hasPrefix("Docker's container old also writes to /srv/shop/files, ")
+                == true
         )
         for mount in ["/srv/shop/files:/in:ro", "/srv/shop/conf:/in", "/run/app.sock:/in", "/:/host", "shop_data:/in"] {
-            #expect(new.hints(about: daemon(mount, project: nil)).isEmpty)
+            #expect(new.findings(about: daemon(mount, project: nil)).isEmpty)
         }
-        #expect(new.hints(about: daemon("/srv/shop/files:/in", project: nil, state: "exited")).isEmpty)
+        #expect(new.findings(about: daemon("/srv/shop/files:/in", project: nil, state: "exited")).isEmpty)
         new.plan.services[0].spec.labels[WrittenStore.sharingLabel] = "true"
-        #expect(new.hints(about: writer).isEmpty)
+        #expect(new.findings(about: writer).isEmpty)
+    }
+}
+
+extension ComposeNeighbors {
+    /// The losses as texts, and then the hints.
+    fileprivate func findings(about daemon: DaemonContent) -> [String] {
+        losses(about: daemon).map { "\($0.summary). \($0.remedy)" } + hints(about: daemon)
     }
 }

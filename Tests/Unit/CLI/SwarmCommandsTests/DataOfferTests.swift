@@ -82,10 +82,13 @@ import Testing
         #expect(RemovalNotice.text("n2", id: "id2", [], [], mounts: [mount]) == nil)
     }
 
-    @Test func aMissingExternalVolumeWarnsAndIsRefusedWithStrict() async throws {
+    @Test func aMissingExternalVolumeStopsAndLaterOnlyWarnsUnlessStrict() async throws {
         let file = "services: {db: {image: \"web:1\", volumes: [\"v:/d\"]}}\nvolumes: {v: {external: true}}"
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
+            let first = try await folder.stack("deploy", file, on: engine)
+            #expect(first.status == 1 && first.stderr.contains("deploy anyway with --new-volumes"), "\(first)")
+            #expect(try await folder.stack("deploy", file, "--new-volumes", on: engine).status == 0)
             let strict = try await folder.stack("deploy", file, "--strict", on: engine)
             #expect(strict.status == 1 && strict.stderr.contains("volume v is external"), "\(strict)")
             let plain = try await folder.stack("deploy", file, on: engine)

@@ -33,12 +33,10 @@ import Testing
             .load(texts.map { ComposeFile(name: "c.yml", bytes: Array($0.utf8)) })
     }
 
-    private func review(from old: [String], to new: [String], isAllowed: Bool = false) throws -> DeploymentReview {
+    private func review(from old: [String], to new: [String]) throws -> (losses: [DeploymentLoss], notices: [String]) {
         let deployed = try plan(old).services.map { Docker.ServiceSpec($0.spec) }
         let wanted = try plan(new)
-        var review = DeploymentReview()
-        review.add(StackLoss.all(by: wanted, of: deployed), by: wanted, isAllowed: isAllowed)
-        return review
+        return RemovedPart.review(RemovedPart.all(by: wanted, of: deployed), by: wanted)
     }
 
     private static let typos: [(String, String, String)] = [
@@ -59,11 +57,10 @@ import Testing
     func aLossByANearMissIsRefused(right: String, wrong: String, lost: String) throws {
         let text = Self.full.replacing(right, with: wrong)
         let refused = try review(from: [Self.full], to: [text])
-        #expect(!refused.refusals.isEmpty && !refused.notices.joined().contains(lost), "\(refused)")
-        let allowed = try review(from: [Self.full], to: [text], isAllowed: true)
-        #expect(allowed.refusals.isEmpty && allowed.notices.joined().contains(lost), "\(allowed)")
+        #expect(!refused.losses.isEmpty && !refused.notices.joined().contains(lost), "\(refused)")
+        #expect(refused.losses.contains { $0.summary.contains(lost) }, "\(refused)")
         let again = try review(from: [text], to: [text])
-        #expect(again.refusals.isEmpty && again.notices.isEmpty, "\(again)")
+        #expect(again.losses.isEmpty && again.notices.isEmpty, "\(again)")
     }
 
     @Test(arguments: [
@@ -73,7 +70,7 @@ import Testing
         let found = try review(
             from: ["services: {a: {image: a, ports: [\"81:80\"]}}"],
             to: ["services: {a: {image: a, \(settings)}, b: {image: b, port: [\"81:80\"]}}"])
-        #expect(found.refusals.isEmpty && found.notices == ["service app_a loses published port 81/tcp"], "\(found)")
+        #expect(found.losses.isEmpty && found.notices == ["service app_a loses published port 81/tcp"], "\(found)")
     }
 
     @Test(arguments: [("J", true), ("    J", true), ("volumes:\n  J", true), ("x-J", false)])
@@ -81,27 +78,27 @@ import Testing
         let start = "services:\n  a:\n    image: a\n"
         let found = try review(
             from: [start + "  j: {image: j}"], to: [start + place.replacing("J", with: "j: {image: j}")])
-        #expect(found.refusals.count == (isRefused ? 1 : 0), "\(found)")
+        #expect(found.losses.count == (isRefused ? 1 : 0), "\(found)")
     }
 
     @Test func aVolumeThatLeavesItsPathIsNamed() throws {
         let found = try review(from: [Self.full], to: [Self.full.replacing("data:/data", with: "data:/dta")])
         #expect(
-            found.refusals.isEmpty && found.notices == ["service app_db loses volume app_data at /data"], "\(found)")
+            found.losses.isEmpty && found.notices == ["service app_db loses volume app_data at /data"], "\(found)")
     }
 
     @Test func aNearMissInAnOverrideIsFound() throws {
         let more = "services: {db: {volumes: [\"/srv/more:/more\"]}}"
         let found = try review(from: [Self.full, more], to: [Self.full, more.replacing("volumes", with: "volums")])
-        #expect(found.refusals.count == 1, "\(found)")
+        #expect(found.losses.count == 1, "\(found)")
     }
 
     @Test func aRenamedServiceLosesNothingUnlessItHasATypo() throws {
         let renamed = Self.full.replacing("  db:", with: "  store:")
         let found = try review(from: [Self.full], to: [renamed])
-        #expect(found.refusals.isEmpty && found.notices.isEmpty, "\(found)")
+        #expect(found.losses.isEmpty && found.notices.isEmpty, "\(found)")
         let typo = try review(from: [Self.full], to: [renamed.replacing("volumes: [\"", with: "volume: [\"")])
-        #expect(typo.refusals.count == 1, "\(typo)")
+        #expect(typo.losses.count == 1, "\(typo)")
     }
 
     @Test func onlyRefusalsChangeExitCodes() async throws {
@@ -122,7 +119,9 @@ import Testing
             #expect(try await folder.stack("diff", typo, on: engine).status == 2)
             for option in ["--dry-run", "--quiet"] {
                 let allowed = try await folder.stack("deploy", typo, option, "--allow-loss", on: engine)
-                #expect(allowed.status == 0 && allowed.stderr.contains("app_db loses the bind"), "\(allowed)")
+                #expect(
+                    allowed.status == 0 && allowed.stderr.contains("although service app_db would lose the bind"),
+                    "\(allowed)")
             }
         }
     }

@@ -86,7 +86,7 @@ import Testing
         let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
         let plan = try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
         #expect(refusesLossOfHost(plan) == isRefused)
-        #expect(StackLoss.all(by: plan, of: []).isEmpty)
+        #expect(RemovedPart.all(by: plan, of: []).isEmpty)
     }
 
     @Test(arguments: [
@@ -102,6 +102,6 @@ import Testing
 
     private func refusesLossOfHost(_ plan: StackPlan) -> Bool {
         let deployed = Docker.ServiceSpec(spec("s_web", ["swarm.http": "a.test"]))
-        return StackLoss.all(by: plan, of: [deployed]).contains { $0.cause(in: plan) != nil }
+        return RemovedPart.all(by: plan, of: [deployed]).contains { $0.cause(in: plan) != nil }
     }
 }

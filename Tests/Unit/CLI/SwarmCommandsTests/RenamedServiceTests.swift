@@ -34,7 +34,7 @@ import Testing
                 #expect(refused.status == 1 && refused.stdout.isEmpty && refused.stderr.contains(reason), "\(refused)")
             }
             let diff = try await folder.stack("diff", renamed, on: engine)
-            #expect(diff.status == 2 && diff.stdout.contains("would be refused: " + reason), "\(diff)")
+            #expect(diff.status == 2 && diff.stdout.contains("would stop: " + reason), "\(diff)")
             let dryRun = try await folder.stack("deploy", renamed, "--dry-run", on: engine)
             #expect(dryRun.status == 1, "\(dryRun)")
             #expect(try await names(engine) == ["app_db"])

@@ -132,7 +132,7 @@ import Testing
         }
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            #expect(try await folder.stack("deploy", file(""), on: engine).status == 0)
+            #expect(try await folder.stack("deploy", file(""), "--new-volumes", on: engine).status == 0)
             let before = try await engine.cluster.tables().tasks.sorted.map(\.id)
             let diff = try await folder.stack("diff", file(", x-standby: 30s"), on: engine)
             #expect(diff.stdout.hasPrefix("~ service app_db: no task is restarted\n"), "\(diff)")

@@ -25,7 +25,7 @@ import Testing
         let client = try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
         try await client.create(.secrets, name: "key", content: "hush")
         try await client.create(.configs, name: "conf", content: "größe 1\n")
-        let deployed = try await ComposeFolder().stack("deploy", Self.file, "--detach", on: engine)
+        let deployed = try await ComposeFolder().stack("deploy", Self.file, "--detach", "--new-volumes", on: engine)
         #expect(deployed.status == 0, "\(deployed)")
         return client
     }

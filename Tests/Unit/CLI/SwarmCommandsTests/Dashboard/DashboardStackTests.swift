@@ -279,7 +279,8 @@ import Testing
 
     @Test func `The text of a deployed stack changes nothing and has no secret`() async throws {
         try await FakeEngine.serve { engine in
-            let deployed = try await ComposeFolder().stack("deploy", Self.large, "--detach", Self.bare, on: engine)
+            let deployed = try await ComposeFolder().stack(
+                "deploy", Self.large, "--detach", "--new-volumes", Self.bare, on: engine)
             #expect(deployed.status == 0, "\(deployed)")
             await engine.images.move("web:1", toDigestOf: "e")
             let source = try await client(engine).stackSource("app")

@@ -25,20 +25,21 @@ import Testing
 
     private func specs(_ plan: StackPlan) -> [Docker.ServiceSpec] { plan.services.map { Docker.ServiceSpec($0.spec) } }
 
-    private func baseline(after plan: StackPlan) -> CommitBaseline {
-        var baseline = CommitBaseline()
-        (baseline.Revision, baseline.UnsetVariables) = (
-            1, CommitLosses.inputs(of: plan, dotEnv: ["PW", "COMPOSE_PROFILES"])
-        )
-        return baseline
+    private func inputs(of plan: StackPlan, dotEnv: Set<String> = ["PW", "COMPOSE_PROFILES"]) -> DeployedInputs {
+        DeployedInputs(of: plan, dotEnv: dotEnv)
     }
 
     /// - Parameter isTakeover: whether `old` was deployed by hand, and not by a commit.
-    private func losses(_ old: StackPlan, _ new: StackPlan, isTakeover: Bool) -> [CommitLosses.Loss] {
-        CommitLosses(
-            plan: new, running: specs(old), committed: isTakeover ? nil : specs(old),
-            baseline: isTakeover ? CommitBaseline() : baseline(after: old), procedures: old.services.map(\.procedure)
-        ).all { _ in true }.filter(\.holds)
+    private func losses(_ old: StackPlan, _ new: StackPlan, isTakeover: Bool) -> [DeploymentLoss] {
+        let last =
+            isTakeover
+            ? LastDeployment(.beforeFirstCommit, inputs: nil)
+            : LastDeployment(.commit, inputs: inputs(of: old), services: specs(old))
+        let values = LostValues(plan: new, running: specs(old), last: last, procedures: old.services.map(\.procedure))
+        let binds = zip(new.services, specs(old)).flatMap { service, running in
+            ReplacedBinds.all(of: service, running).map { ReplacedBinds.loss(of: $0, in: service) }
+        }
+        return values.all.filter(\.stops).map(\.loss) + binds
     }
 
     // MARK: Holding
@@ -55,7 +56,7 @@ import Testing
     func aMissingVariableHoldsATakeoverAndLaterOnlyIfRequiredAndEncrypted(settings: String, isRequired: Bool) throws {
         let (old, new) = (try plan(settings, [".env": "PW=hunter2"]), try plan(settings))
         let found = losses(old, new, isTakeover: true)
-        #expect(found.count == 1 && !CommitLosses.message(of: found, advice: "").contains("hunter2"))
+        #expect(found.count == 1 && !found.failure.message.contains("hunter2"))
         #expect(losses(old, new, isTakeover: false).isEmpty)
         var encrypted = old
         encrypted.clearVariables = []
@@ -67,7 +68,7 @@ import Testing
     func aDollarInAPasswordHoldsWithoutShowingItsEnd(settings: String) throws {
         let found = losses(
             try plan(settings, [".env": "PW=former"]), try plan(settings, [".env": "PW=new$tail"]), isTakeover: false)
-        #expect(found.count == 1 && !CommitLosses.message(of: found, advice: "").contains("tail"))
+        #expect(found.count == 1 && !found.failure.message.contains("tail"))
     }
 
     @Test(arguments: [
@@ -86,26 +87,38 @@ import Testing
 
     @Test func aValueGivenByHandHoldsUnlessItsVariableWasRemovedOnPurpose() throws {
         let (commit, byHand) = (try plan("environment: {A: '${PW}'}"), try plan("environment: {A: mended}"))
-        var losses = CommitLosses(
-            plan: commit, running: specs(byHand), committed: specs(commit), baseline: baseline(after: commit))
-        #expect(losses.all { _ in true }.map(\.summary) == ["environment.A of service shop_web would become empty"])
-        losses.baseline.UnsetVariables = ["PW"]
-        #expect(losses.all { _ in true } == [])
+        var losses = LostValues(
+            plan: commit, running: specs(byHand),
+            last: LastDeployment(.commit, inputs: inputs(of: commit), services: specs(commit)))
+        #expect(losses.all.map(\.loss.summary) == ["environment.A of service shop_web would become empty"])
+        losses.last.inputs = DeployedInputs(entries: ["PW"])
+        #expect(losses.all == [])
     }
 
     @Test(arguments: ["environment: {A: '${PW:-changeme}'}", "profiles: [prod]"])
-    func aRemovedDotEnvWarnsAndARemovedLineDoesNot(settings: String) throws {
+    func aRemovedDotEnvHoldsAndARemovedLineDoesNot(settings: String) throws {
         let (old, new) = (try plan(settings, [".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"]), try plan(settings))
         #expect(losses(old, new, isTakeover: true).count == 1)
-        var later = CommitLosses(plan: new, running: specs(old), committed: specs(old), baseline: baseline(after: old))
-        #expect(later.all { _ in true } == [])
-        later.hasDotEnv = false
-        #expect(later.all { _ in true }.map(\.holds) == [false])
-        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, dotEnv: ["OTHER"])
-        #expect(later.all { _ in true } == [])
-        let many = Set((0...CommitLimits.listedVariables).map { "V\($0)" })
-        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, dotEnv: many)
-        #expect(later.all { _ in true }.count == 1)
+        var later = LostValues(
+            plan: new, running: specs(old), last: LastDeployment(.commit, inputs: inputs(of: old), services: specs(old))
+        )
+        #expect(later.all == [])
+        later.last.hasDotEnv = false
+        #expect(later.all.map(\.stops) == [true])
+        later.last.inputs = inputs(of: old, dotEnv: ["OTHER"])
+        #expect(later.all == [])
+        later.last.inputs = inputs(of: old, dotEnv: [DeployedInputs.anyVariable])
+        #expect(later.all.count == 1)
+    }
+
+    @Test(arguments: ["environment: {A: '${PW:-changeme}'}", "hostname: '${PW:-changeme}'"])
+    func aLineThatLeavesAnEncryptedDotEnvHoldsDespiteItsDefault(settings: String) throws {
+        var (old, new) = (try plan(settings, [".env": "PW=hunter2"]), try plan(settings, [".env": "OTHER=1"]))
+        #expect(losses(old, new, isTakeover: false).isEmpty)
+        old.clearVariables = []
+        #expect(losses(old, new, isTakeover: false).count == 1)
+        new = try plan(settings, [".env": "PW="])
+        #expect(losses(old, new, isTakeover: false).isEmpty)
     }
 
     @Test(arguments: [(".env", "environment: [URL]"), ("web.env", "env_file: web.env")])
@@ -120,13 +133,13 @@ import Testing
     @Test(arguments: [nil, ["has .env *"], ["has .env PW", "has .env sops_mac"]] as [[String]?])
     func afterAnUpgradeTheRunningServiceTellsWhetherAValueWasClear(inputs: [String]?) throws {
         let old = specs(try plan("environment: [PW]", [".env": "PW=hunter2"]))
-        var clear = CommitLosses(
-            plan: try plan("environment: [PW]"), running: old, committed: old, baseline: CommitBaseline())
-        (clear.baseline.Revision, clear.baseline.UnsetVariables) = (1, inputs)
+        let clear = LostValues(
+            plan: try plan("environment: [PW]"), running: old,
+            last: LastDeployment(.commit, inputs: inputs.map(DeployedInputs.init(entries:)), services: old))
         var (encrypted, followed) = (clear, clear)
         encrypted.running[0].Labels = [StackLabels.encrypted: "environment.PW"]
-        followed.variables = ["OTHER": "hunter2"]
-        let holds: [Bool] = [clear, encrypted, followed].flatMap { losses in losses.all { _ in true }.map(\.holds) }
+        followed.last.variables = ["OTHER": "hunter2"]
+        let holds: [Bool] = [clear, encrypted, followed].flatMap { $0.all.map(\.stops) }
         #expect(holds == [false, true, true])
     }
 
@@ -137,12 +150,13 @@ import Testing
         let old = try plan("secrets: [key]", [".env": "PW=1"], top: top)
         var running = specs(old)
         running[0].TaskTemplate?.ContainerSpec?.Secrets = [Docker.SecretReference(SecretName: old.secrets[0].name)]
-        var cut = CommitLosses(
-            plan: try plan("secrets: [key]", top: top), running: running, baseline: baseline(after: old))
-        #expect(cut.all { _ in true }.map(\.summary) == ["secret key would be cut"])
-        #expect(cut.all { _ in true }.map(\.holds) == [true])
-        cut.committed = running
-        #expect(cut.all { _ in true }.map(\.holds) == [false])
+        var cut = LostValues(
+            plan: try plan("secrets: [key]", top: top), running: running,
+            last: LastDeployment(.commit, inputs: inputs(of: old)))
+        #expect(cut.all.map(\.loss.summary) == ["secret key would be cut"])
+        #expect(cut.all.map(\.stops) == [true])
+        cut.last.services = running
+        #expect(cut.all.map(\.stops) == [false])
     }
 
     // MARK: Commits that change nothing
