@@ -362,7 +362,7 @@ class Obstacles(ComposeCase):
         self.sh("swarmctl volume create site_data")
         self.refused("site", "site_data")
         self.sh("swarmctl volume rm site_data; docker save box:1 | swarmctl image load")
-        self.sh("swarmctl stack deploy --resolve-image never -c compose.yml site", "site")
+        self.sh("swarmctl stack deploy --resolve-image never --new-volumes -c compose.yml site", "site")
         self.refused("site", "site")
 
     def test_no_room(self):

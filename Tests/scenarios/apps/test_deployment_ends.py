@@ -196,12 +196,12 @@ class DeliberateCommits(CommitCase):
         self.assert_deployed(self.sync(web(2, FLAGS="${NEVER}", STEP="${STEP:-2}")))
         self.assertEqual(self.versions(), {"web": "2"})
 
-    def test_deleted_env_files_give_the_defaults(self) -> None:
+    def test_deleted_lines_and_optional_env_file_give_the_defaults(self) -> None:
         web = service("${LOG:-info}", command="sleep ${TIME:-999}", env_file=[{"path": "web.env", "required": False}])
         services = {"web": web, "mail": service(1, profiles=["debug"])}
         self.follow(services, {".env": "LOG=debug\nTIME=888\nCOMPOSE_PROFILES=debug", "web.env": "X=1"})
-        self.repository.git("rm", ".env", "web.env")
-        self.assert_deployed(self.sync(services))
+        self.repository.git("rm", "web.env")
+        self.assert_deployed(self.sync(services, {".env": ""}))
         self.assertEqual(self.versions(), {"web": "info"})
 
     def test_first_commit_edits_a_command_that_has_a_default(self) -> None:
@@ -240,7 +240,7 @@ class LostValues(CommitCase):
         files = {"compose.yml": {"web": service("${PW}")}, "prod.yml": {"web": {"environment": ["X=1"]}}}
         self.assertIn("environment.V", self.take_over(files))
 
-    def test_deleted_env_file_holds_only_for_a_value_by_hand(self) -> None:
+    def test_deleted_env_file_holds_for_a_value_by_hand_and_for_its_own(self) -> None:
         services, name = {"web": service("${PW:-changeme}")}, f"{self.name}_web"
         self.follow(services, {".env": "PW=committed"})
         self.swarmctl("service", "update", "--env-add=V=hunter2", name)
@@ -248,5 +248,8 @@ class LostValues(CommitCase):
         self.sync(services)
         self.assertIn("would get its default", self.hold())
         self.swarmctl("service", "update", "--env-add=V=committed", name)
-        self.assert_deployed(self.sync(services, {"README": "words"}))
+        commit = self.sync(services, {"README": "words"})
+        self.assertIn("would get its default", self.hold())
+        self.swarmctl("stack", "approve", self.name, commit)
+        self.assert_deployed(commit)
         self.assertIn("would get its default", self.source()["Deployed"]["Warnings"][0])

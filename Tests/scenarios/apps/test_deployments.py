@@ -240,7 +240,7 @@ class Commits(DeploymentCase):
             self.becomes(lambda name=name: len(self.tasks(f"{self.name}_{name}")), 2)
 
     @slow
-    def test_misspelt_variable_fails_the_wait_and_a_removed_env_file_only_warns(self) -> None:
+    def test_misspelt_variable_and_removed_env_file_fail_the_wait(self) -> None:
         self.repository = Repository(self.forge.folder / self.name)
         hook = {"x-pre-deploy": {"command": "true", "environment": {"URL": "u:${PW}@db"}}}
         services = {"web": service("${PW:-changeme}") | hook, "db": service(1, profiles=["prod"])}
@@ -255,10 +255,11 @@ class Commits(DeploymentCase):
         self.assertEqual((waited.status, self.versions()), (1, {"web": "hunter2", "db": "1", "old": "hunter2"}))
         self.assertIn("old would become empty", waited.stderr)
         self.assertIn("environment.V", self.swarmctl("stack", "status", self.name).stderr)
-        # Git still has these values, so the commit is not held.
         self.repository.git("rm", ".env", "web.env")
-        self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
+        commit = self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
         self.swarmctl("git", "sync", "--deploy", self.name)
+        self.fails_with("The commit lacks the .env", self.swarmctl, "stack", "wait", self.name)
+        self.swarmctl("stack", "approve", self.name, commit)
         self.swarmctl("stack", "wait", self.name)
         self.assertEqual(self.versions(), {"web": "changeme", "new": ""})
         warnings = self.swarmctl("git", "inspect", self.name).text

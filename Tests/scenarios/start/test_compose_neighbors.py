@@ -42,8 +42,8 @@ class ComposeNeighbors(LabCase):
         db = SLEEPER | {"volumes": ["data:/data", *mounts]} | keys
         return self.write("compose.yml", {"services": {"db": db}, "volumes": {"data": {}}})
 
-    def up(self, *words: object, stack: str = "") -> Result:
-        return self.local("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name)
+    def up(self, *words: object, stack: str = "", **options: Any) -> Result:
+        return self.local("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name, **options)
 
     def test_init_names_the_projects_in_one_line(self) -> None:
         self.compose_up()
@@ -52,23 +52,27 @@ class ComposeNeighbors(LabCase):
         self.assertEqual(len(lines), 1)
         self.assertIn(self.name, lines[0])
 
-    def test_a_deployment_names_dockers_project_before_its_first_change_and_goes_on(self) -> None:
+    def test_a_deployment_names_dockers_project_and_stops_before_its_first_change(self) -> None:
         self.write("files/note", "text")
         old = self.compose_up("-p", f"{self.port}:80", "-v", f"{self.folder}/files:/files", "-v", "/cache")
         file = self.file("./files:/files", ports=[f"{self.port}:80"])
-        hint = (
-            f"Compose project {self.name} runs under Docker: the stack does not get the data in the volume at /cache "
-            f"of {old}, volume {self.name}_data; {old} also writes to {self.folder}/files; {old} holds port "
-            f"{self.port}/tcp. To move the project here with its data, run `swarmctl migrate compose --take-over "
-            f"{self.name}`"
-        )
-        self.assertIn(hint, self.up("--dry-run").stderr)
-        self.assertIn(hint, self.local("stack", "diff", "--resolve-image=never", must_succeed=False).stderr)
-        self.assertIn(f"volume {self.name}_data", self.up("--dry-run", stack="other").stderr)
+        project = f"Compose project {self.name} runs under Docker: "
+        losses = [
+            f"{project}the stack does not get the data in the volume at /cache of {old}, volume {self.name}_data.\n"
+            f"To move the project here with its data, run `swarmctl migrate compose --take-over {self.name}`",
+            f"{project}{old} also writes to {self.folder}/files.",
+        ]
+        hint = f"{project}{old} holds port {self.port}/tcp"
+        diff = self.local("stack", "diff", "--resolve-image=never", must_succeed=False)
+        for result in (self.up("--dry-run", must_succeed=False), diff):
+            self.assertEqual([text in result.output for text in (*losses, hint)], [True] * 3, result.output)
+        self.assertIn(f"volume {self.name}_data", self.up("--dry-run", stack="other", must_succeed=False).stdout)
         # At another socket, the client cannot tell that Docker is on the daemon's machine.
         words = ("stack", "deploy", "--resolve-image=never", "-c", file)
         self.assertNotIn("Compose project", self.swarmctl(*words, "--dry-run").output)
-        said = self.local(*words, stderr=subprocess.STDOUT).stdout
+        self.fails_with(losses[0], self.local, *words)
+        self.fails_with(losses[1], self.local, *words, "--new-volumes")
+        said = self.local(*words, "--new-volumes", "--allow-shared-volumes", stderr=subprocess.STDOUT).stdout
         self.assertLess(said.index(hint), said.index("Creating"))
         self.assertEqual(len(self.tasks(f"{self.name}_db")), 1)
 
@@ -77,22 +81,23 @@ class ComposeNeighbors(LabCase):
         self.file()
         remedy = f"`docker compose up -d` and then `swarmctl migrate compose --take-over {self.name}`"
         self.swarmctl("stop", old, node="n2")
-        self.assertIn(remedy, self.up("--dry-run").stderr)
+        self.fails_with(remedy, self.up)
         self.swarmctl("rm", old, node="n2")
-        self.assertIn(remedy, self.up().stderr)
+        self.fails_with(remedy, self.up)
+        self.up("--new-volumes")
         self.becomes(lambda: "Compose project" in self.up("--dry-run").output, False)
 
     def test_a_project_of_the_own_daemon_is_named_but_not_to_a_deployer(self) -> None:
         old = self.compose_up("-p", f"{self.port}:80", node="n1")
         file = self.file(ports=[f"{self.port}:80"])
-        hint = f"runs on this node: {old} also writes to volume {self.name}_data; {old} holds port {self.port}/tcp"
+        loss = f"runs on this node: {old} also writes to volume {self.name}_data"
         words = ("stack", "deploy", "--resolve-image=never", "--detach", "-c", file)
-        self.assertIn(hint, self.swarmctl(*words, "--dry-run").stderr)
+        self.fails_with(loss, self.swarmctl, *words)
         self.bed.enrol("ann", "--deploy", self.name)
         self.file()
         self.assertNotIn(old, self.execute(*self.command_of("ann", "swarmctl", *words, "--dry-run")).output)
         self.file(ports=[f"{self.port}:80"])
-        self.assertIn(hint, self.swarmctl(*words).stderr)
+        self.assertIn(f"{old} holds port {self.port}/tcp", self.swarmctl(*words, "--allow-shared-volumes").stderr)
 
     def test_a_stopped_docker_is_not_woken_and_one_that_hangs_is_not_awaited(self) -> None:
         self.file()
