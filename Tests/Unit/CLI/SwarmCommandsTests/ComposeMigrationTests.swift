@@ -275,7 +275,7 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
         let source = ProjectSource("shop", [container], files: [], envFiles: []) { $0 == "/srv/my shop/.env" }
         #expect(source.files == ["/srv/my shop/deploy/base.yml", "/etc/shop.yml"])
         #expect(source.envFiles == ["/srv/my shop/.env"])
-        #expect(source.deployCommand == "cd '/srv/my shop' && swarmctl stack deploy")
+        #expect(source.deployCommand == "cd '/srv/my shop' && swarmctl stack deploy shop")
         let stated = ["worker": ["all", "jobs"], "debug": ["all"]]
         #expect(ProjectSource.profiles(for: ["db", "worker"], among: stated) == ["jobs"])
     }

@@ -19,7 +19,7 @@ package struct ProjectSource: Codable, Hashable, Sendable {
     }
 
     /// The command that deploys the files again with the same images, as a shell takes it.
-    package var deployCommand: String { "cd \(folder.shellWord) && swarmctl stack deploy" }
+    package var deployCommand: String { "cd \(folder.shellWord) && swarmctl stack deploy \(name)" }
 
     /// Activates profiles until the files have all of these services. Compose's labels do not name them.
     package mutating func findProfiles(of services: Set<String>, _ engine: EngineClient) async throws {
