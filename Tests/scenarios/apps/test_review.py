@@ -88,31 +88,57 @@ EXTERNAL = project(volumes=["data:/data"], top={"volumes": {"data": {"external":
 OVERRIDE = {"prod.yml": json.dumps({"services": {"web": {"environment": {"DOOR": "locked"}}}})}
 ROWS = [
     Row(
-        "unset_variable", EDITS, LOST + "become empty",
+        "unset_variable",
+        EDITS,
+        LOST + "become empty",
         [variable("${PW}", "PW=teapot"), variable("${WP}", "PW=teapot")],
-        [variable("${PW}", "PW=teapot"), variable("${PW}", "OTHER=1")]),
+        [variable("${PW}", "PW=teapot"), variable("${PW}", "OTHER=1")],
+    ),
     Row(
-        "missing_env_file", EDITS, LOST + "get its default",
+        "missing_env_file",
+        EDITS,
+        LOST + "get its default",
         [variable("${PW:-admin}", "PW=teapot"), variable("${PW:-admin}")],
-        [variable("${PW:-admin}", "PW=teapot"), variable("${PW:-admin}", "OTHER=1")]),
+        [variable("${PW:-admin}", "PW=teapot"), variable("${PW:-admin}", "OTHER=1")],
+    ),
     Row(
-        "missing_env_file_of_another_setting", EDITS, "hostname of service <name>_web would get its default",
+        "missing_env_file_of_another_setting",
+        EDITS,
+        "hostname of service <name>_web would get its default",
         [project("HOST=shop", hostname="${HOST:-box}"), project(hostname="${HOST:-box}")],
-        [project("HOST=box", hostname="${HOST:-box}"), project(hostname="${HOST:-box}")]),
+        [project("HOST=box", hostname="${HOST:-box}"), project(hostname="${HOST:-box}")],
+    ),
     Row(
-        "undone_edit", "folder commit", "the edit of environment.DOOR of service <name>_web",
+        "undone_edit",
+        "folder commit",
+        "the edit of environment.DOOR of service <name>_web",
         [door("ajar"), close_door, door("ajar", "safe")],
-        [door("ajar"), close_door, project(environment=["DOOR=locked", "TITLE=safe"])]),
+        [door("ajar"), close_door, project(environment=["DOOR=locked", "TITLE=safe"])],
+    ),
     Row(
-        "hidden_line", EDITS, "the line of PW in .env has changed",
+        "hidden_line",
+        EDITS,
+        "the line of PW in .env has changed",
         [variable("${PW}", "PW=first"), store, variable("${PW}", "PW=second")],
-        [variable("${PW}", "PW=first"), store, variable("${PW}", "PW=first\nOTHER=1")]),
+        [variable("${PW}", "PW=first"), store, variable("${PW}", "PW=first\nOTHER=1")],
+    ),
     Row(
-        "changed_path", "editor commit", "an empty ./new",
+        "changed_path",
+        "editor commit",
+        "an empty ./new",
         [project(volumes=["./old:/data"]), write_data, project(volumes=["./new:/data"])],
-        [project(volumes=["./old:/data"]), write_data, project(volumes=["./new:/data", "./old:/old"])]),
-    Row("compose_project", ALL, "also writes to <folder>/media", [compose_up("<name>"), MEDIA], [compose_up("tv"), MEDIA]),
-    Row("bound_database", ALL, "SQLite database in WAL mode", [journal("wal"), DATABASE], [journal("delete"), DATABASE]),
+        [project(volumes=["./old:/data"]), write_data, project(volumes=["./new:/data", "./old:/old"])],
+    ),
+    Row(
+        "compose_project",
+        ALL,
+        "also writes to <folder>/media",
+        [compose_up("<name>"), MEDIA],
+        [compose_up("tv"), MEDIA],
+    ),
+    Row(
+        "bound_database", ALL, "SQLite database in WAL mode", [journal("wal"), DATABASE], [journal("delete"), DATABASE]
+    ),
     Row("external_volume", ALL, "volume <name>-data is external", [EXTERNAL], [create_volume, EXTERNAL]),
 ]
 
@@ -149,7 +175,9 @@ class Review(ReviewCase):
 
 for row in ROWS:
     for way in row.ways.split():
-        setattr(Review, f"test_{row.name}_stops_{way}", lambda self, row=row, way=way: self.stops(way, row.stops, row.says))
+        setattr(
+            Review, f"test_{row.name}_stops_{way}", lambda self, row=row, way=way: self.stops(way, row.stops, row.says)
+        )
         setattr(Review, f"test_{row.name}_spares_{way}", lambda self, row=row, way=way: self.passes(way, row.but_not))
 
 
@@ -185,7 +213,9 @@ class ReviewOfFolders(ReviewCase):
         self.assertEqual(self.by_folder(variable("${PW}", "PW=second"), folder="laptop"), "")
 
     def test_scaling_by_hand_is_no_edit(self) -> None:
-        self.passes("folder", [door("ajar"), lambda _: self.swarmctl("service", "scale", f"{self.name}_web=2"), door("ajar")])
+        self.passes(
+            "folder", [door("ajar"), lambda _: self.swarmctl("service", "scale", f"{self.name}_web=2"), door("ajar")]
+        )
 
     def test_advised_copy_of_the_edit_ends_the_stop(self) -> None:
         self.passes("folder", [door("ajar"), close_door])
@@ -269,7 +299,9 @@ class ReviewOfFolders(ReviewCase):
 
     def test_variables_that_are_set_at_once_are_all_deployed(self) -> None:
         self.by_folder(project(environment={name: f"${{{name}:-none}}" for name in "ABC"}))
-        commands = [self.command("swarmctl", "stack", "env", "set", self.name, f"{name}=1", "--deploy") for name in "ABC"]
+        commands = [
+            self.command("swarmctl", "stack", "env", "set", self.name, f"{name}=1", "--deploy") for name in "ABC"
+        ]
         for client in [self.spawn(command, text=True) for command in commands]:
             output = client.communicate(timeout=90)
             self.assertEqual(client.returncode, 0, output)

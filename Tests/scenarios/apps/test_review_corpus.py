@@ -58,20 +58,26 @@ class ReviewOfRealFiles(LabCase):
         folder = self.write(f"{stack}/compose.yml", text).parent
         names = sorted(set(re.findall(r"\$\{?([A-Z_]*(?:PASSWORD|SECRET|KEY|TOKEN|USER|TZ|DOMAIN)\w*)", text)))
         lines = {name: "first.example" for name in names}
-        for kind, name in re.findall(r"(network|secret|config) \"(.+?)\" is declared as external", self.dry_run(folder)):
+        for kind, name in re.findall(
+            r"(network|secret|config) \"(.+?)\" is declared as external", self.dry_run(folder)
+        ):
             words = ("-d", "overlay", name) if kind == "network" else (name, "-")
             self.swarmctl(kind, "create", *words, input="a", must_succeed=False)
 
         def deploy(variables: dict[str, str]) -> bool:
             self.write(f"{stack}/.env", "".join(f"{name}={value}\n" for name, value in variables.items()))
-            return self.attempt(file.name, "stack", "deploy", "--resolve-image=never", *DETACHED, cwd=folder).status == 0
+            return (
+                self.attempt(file.name, "stack", "deploy", "--resolve-image=never", *DETACHED, cwd=folder).status == 0
+            )
 
         changed = lines | dict.fromkeys(names[:1], "second.example")
         is_deployed = deploy(lines) and deploy(lines) and deploy(changed)
         if is_deployed:
             old = (releases.programs("0.9.0") / "swarmctl", "-H", self.bed.socket("n1"), "stack", "deploy")
             self.execute(*old, "--resolve-image=never", *DETACHED, cwd=folder)
-            self.assertEqual(self.attempt(file.name, "stack", "diff", "--resolve-image=never", cwd=folder).status, 0, file)
+            self.assertEqual(
+                self.attempt(file.name, "stack", "diff", "--resolve-image=never", cwd=folder).status, 0, file
+            )
         self.swarmctl("stack", "rm", "--detach", stack, must_succeed=False)
         return is_deployed
 
@@ -91,7 +97,9 @@ class ReviewOfRealFiles(LabCase):
         catalogue = ("--catalogue", self.folder / "catalogue")
         is_deployed = self.attempt(stack, "app", "install", source.name, *catalogue, *options, *DETACHED).status == 0
         if is_deployed:
-            self.attempt(stack, "stack", "edit", "--yes", *DETACHED, stack, VISUAL="sed -i '$a # seen'", TMPDIR=str(self.folder))
+            self.attempt(
+                stack, "stack", "edit", "--yes", *DETACHED, stack, VISUAL="sed -i '$a # seen'", TMPDIR=str(self.folder)
+            )
             for name in self.swarmctl("stack", "env", "ls", "-q", stack).text.split()[:1]:
                 self.attempt(stack, "stack", "env", "set", stack, f"{name}=1", "--deploy", *DETACHED)
         self.swarmctl("stack", "rm", "--detach", stack, must_succeed=False)

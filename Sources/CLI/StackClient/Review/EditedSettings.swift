@@ -9,7 +9,7 @@ struct EditedSettings {
     init(_ edits: [String: StackOrigin.Edit]) { self.edits = edits }
 
     private static func byDigest(_ settings: [String: WrittenSetting]) -> [String: WrittenSetting] {
-        Dictionary(settings.map { (DeployedInputs.digest($0.key), $0.value) }) { first, _ in first }
+        Dictionary(settings.map { (KnownInputs.digest($0.key), $0.value) }) { first, _ in first }
     }
 
     /// Adds the changes of one more edit, and drops those that it takes back.
@@ -23,9 +23,9 @@ struct EditedSettings {
         var result: [String: StackOrigin.Edit] = edits
         for (key, setting) in old.merging(new, uniquingKeysWith: { first, _ in first }) where result[key] == nil {
             result[key] = StackOrigin.Edit(
-                path: setting.path, before: old[key].map { DeployedInputs.digest($0.written) }, after: nil)
+                path: setting.path, before: old[key].map { KnownInputs.digest($0.written) }, after: nil)
         }
-        for key in result.keys { result[key]?.after = new[key].map { DeployedInputs.digest($0.written) } }
+        for key in result.keys { result[key]?.after = new[key].map { KnownInputs.digest($0.written) } }
         return result.filter { $0.value.before != $0.value.after }
     }
 
@@ -41,7 +41,7 @@ struct EditedSettings {
         let settings: [String: WrittenSetting] = Self.byDigest(plan.settings)
         let lacking = edits.filter { key, edit in
             let digests: [String?] = [settings[key]?.written, settings[key]?.text].map {
-                $0.map { DeployedInputs.digest($0) }
+                $0.map { KnownInputs.digest($0) }
             }
             return !digests.contains(edit.after) && !Self.isLeftAlone(edit, by: plan, prunes: prunes)
         }

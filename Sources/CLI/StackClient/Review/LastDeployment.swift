@@ -20,7 +20,7 @@ package struct LastDeployment: Sendable {
 
     var kind: Kind
     /// Nil if they are not known.
-    var inputs: DeployedInputs?
+    var inputs: KnownInputs?
     /// The services as it has left them; nil if they are not known.
     var services: [Docker.ServiceSpec]?
     /// Whether the new files come with its `.env`, or with the files of its `--env-file`.
@@ -28,10 +28,10 @@ package struct LastDeployment: Sendable {
     /// The variables of `git follow`.
     var variables: [String: String]
     /// The inputs with which the lines of `.env` are compared; nil if the new one may be another file.
-    var lines: DeployedInputs?
+    var lines: KnownInputs?
 
     package init(
-        _ kind: Kind, inputs: DeployedInputs?, services: [Docker.ServiceSpec]? = nil, hasDotEnv: Bool = true,
+        _ kind: Kind, inputs: KnownInputs?, services: [Docker.ServiceSpec]? = nil, hasDotEnv: Bool = true,
         variables: [String: String] = [:]
     ) {
         self.kind = kind
@@ -43,11 +43,11 @@ package struct LastDeployment: Sendable {
     }
 
     init(before plan: StackPlan, by way: DeploymentWay, _ origin: StackOrigin) {
-        let stored: DeployedInputs? = origin.inputs.map(DeployedInputs.init(entries:))
+        let stored: KnownInputs? = origin.inputs.map(KnownInputs.init(entries:))
         switch way {
         case .commit(let known): self = known
         case .editor(let original):
-            let before: DeployedInputs? = original.map { DeployedInputs(of: $0) }
+            let before: KnownInputs? = original.map { KnownInputs(of: $0) }
             // The kept values of a folder stand for its `.env`.
             let isThere: Bool = plan.hasEnvFile || plan.kept?.notes.isFromBrowser != true
             self.init(.files, inputs: stored ?? before, hasDotEnv: isThere)
@@ -84,11 +84,11 @@ extension StackOrigin {
             next.edits = EditedSettings(edits).adding(from: original?.settings, to: plan.settings)
             if plan.kept?.notes.isFromBrowser == true {
                 next.folders = []
-                next.inputs = DeployedInputs(of: plan).entries
+                next.inputs = KnownInputs(of: plan).entries
             }
             return next
         }
-        next.inputs = DeployedInputs(of: plan).entries
+        next.inputs = KnownInputs(of: plan).entries
         next.edits = edits.filter { EditedSettings.isLeftAlone($0.value, by: plan, prunes: prunes) }
         if let own = plan.command {
             next.folders = Array(([own] + folders.filter { $0.folder != own.folder }).prefix(Self.rememberedFolders))

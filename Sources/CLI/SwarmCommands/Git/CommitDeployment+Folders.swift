@@ -14,7 +14,7 @@ enum CommitFolders {
     /// The first entry tells that the others are complete. There is none if they would not fit.
     static func entries(of pairs: [FolderPair]) throws -> [String] {
         let entries = try pairs.map { mark + (try DockerJSON.text([$0.path, $0.home.volume, $0.home.subpath])) }
-        let fits = entries.count <= listedPairs && entries.allSatisfy { $0.utf8.count <= DeployedInputs.entryBytes }
+        let fits = entries.count <= listedPairs && entries.allSatisfy { $0.utf8.count <= KnownInputs.entryBytes }
         return fits ? [mark] + entries : []
     }
 

@@ -78,7 +78,7 @@ extension CommitDeployment {
     func lastDeployment(before review: CommitReview) -> LastDeployment {
         LastDeployment(
             job.Baseline?.Revision == nil ? .beforeFirstCommit : .commit,
-            inputs: job.Baseline?.UnsetVariables.map(DeployedInputs.init(entries:)), services: review.committed,
+            inputs: job.Baseline?.UnsetVariables.map(KnownInputs.init(entries:)), services: review.committed,
             hasDotEnv: review.hasDotEnv, variables: job.Variables ?? [:])
     }
 

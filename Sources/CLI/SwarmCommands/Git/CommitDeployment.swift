@@ -126,13 +126,13 @@ struct CommitDeployment {
             hasDotEnv: !dotEnvs.isEmpty, hidden: hidden.compactMap { $0.loss(since: job.Baseline) })
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
         let lines = Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys })
-        let listed: Set<String> = lines.count > CommitLimits.listedVariables ? [DeployedInputs.anyVariable] : lines
-        report.UnsetVariables = DeployedInputs(of: plan, dotEnv: listed).entries
+        let listed: Set<String> = lines.count > CommitLimits.listedVariables ? [KnownInputs.anyVariable] : lines
+        report.UnsetVariables = KnownInputs(of: plan, dotEnv: listed).entries
         report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
         report.UnsetVariables?.insert(contentsOf: try CommitFolders.entries(of: plan.folderPairs), at: 0)
         // The service of a Dockerfile gets all stored variables.
         if !files.isEmpty {
-            report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: DeployedInputs.entryBytes)
+            report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: KnownInputs.entryBytes)
         }
         let isSame = revision == nil && report.Digest != nil && report.Digest == job.Baseline?.Digest
         let resolution: ImageResolution? = job.TakesNewestImages == true ? .always : nil

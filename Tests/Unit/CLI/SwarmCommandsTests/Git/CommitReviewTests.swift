@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import NIOCore
 import SourceSchema
+import SwarmClient
 import Testing
 
 @testable import StackClient
@@ -25,8 +26,8 @@ import Testing
 
     private func specs(_ plan: StackPlan) -> [Docker.ServiceSpec] { plan.services.map { Docker.ServiceSpec($0.spec) } }
 
-    private func inputs(of plan: StackPlan, dotEnv: Set<String> = ["PW", "COMPOSE_PROFILES"]) -> DeployedInputs {
-        DeployedInputs(of: plan, dotEnv: dotEnv)
+    private func inputs(of plan: StackPlan, dotEnv: Set<String> = ["PW", "COMPOSE_PROFILES"]) -> KnownInputs {
+        KnownInputs(of: plan, dotEnv: dotEnv)
     }
 
     /// - Parameter isTakeover: whether `old` was deployed by hand, and not by a commit.
@@ -91,7 +92,7 @@ import Testing
             plan: commit, running: specs(byHand),
             last: LastDeployment(.commit, inputs: inputs(of: commit), services: specs(commit)))
         #expect(losses.all.map(\.loss.summary) == ["environment.A of service shop_web would become empty"])
-        losses.last.inputs = DeployedInputs(entries: ["PW"])
+        losses.last.inputs = KnownInputs(entries: ["PW"])
         #expect(losses.all == [])
     }
 
@@ -107,7 +108,7 @@ import Testing
         #expect(later.all.map(\.stops) == [true])
         later.last.inputs = inputs(of: old, dotEnv: ["OTHER"])
         #expect(later.all == [])
-        later.last.inputs = inputs(of: old, dotEnv: [DeployedInputs.anyVariable])
+        later.last.inputs = inputs(of: old, dotEnv: [KnownInputs.anyVariable])
         #expect(later.all.count == 1)
     }
 
@@ -135,7 +136,7 @@ import Testing
         let old = specs(try plan("environment: [PW]", [".env": "PW=hunter2"]))
         let clear = LostValues(
             plan: try plan("environment: [PW]"), running: old,
-            last: LastDeployment(.commit, inputs: inputs.map(DeployedInputs.init(entries:)), services: old))
+            last: LastDeployment(.commit, inputs: inputs.map(KnownInputs.init(entries:)), services: old))
         var (encrypted, followed) = (clear, clear)
         encrypted.running[0].Labels = [StackLabels.encrypted: "environment.PW"]
         followed.last.variables = ["OTHER": "hunter2"]

@@ -4,7 +4,7 @@ import Primitives
 
 /// The variables and optional env files that a deployment had, and the values that it lacked. The next one is compared
 /// with them. They are lines of text, because the managers store a commit's ``CommitReport/UnsetVariables`` so. Pure.
-package struct DeployedInputs: Hashable, Sendable {
+package struct KnownInputs: Hashable, Sendable {
     /// The kinds of entries that list several words, because the managers store a limited number of entries.
     private enum List: String {
         /// The variables that env files set without encryption.
@@ -96,7 +96,7 @@ package struct DeployedInputs: Hashable, Sendable {
 }
 
 extension MissingValue {
-    /// Its entry in ``DeployedInputs``; nil if the files allow for the lack.
+    /// Its entry in ``KnownInputs``; nil if the files allow for the lack.
     var id: String? {
         switch cause {
         case .unset(let name), .unsetInLine(let name): "\(path) \(name)"
