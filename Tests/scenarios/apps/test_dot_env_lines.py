@@ -8,6 +8,7 @@ from git import GitCase
 
 from harness import IMAGE
 from harness.forge import Repository
+from harness.sops import encrypted
 from harness.upgrades import ReleaseCase
 
 IDLE = {"image": IMAGE, "deploy": {"replicas": 0}}
@@ -68,6 +69,16 @@ class DotEnvLines(LinesCase):
         self.swarmctl("stack", "env", "rm", self.name, "LEVEL")
         self.deploy(file)
         self.assertEqual(self.values("app"), {"LEVEL": "info"})
+
+    def test_encrypted_line_is_overridden_too(self) -> None:
+        self.write(".env", encrypted("app.env", self.swarmctl("stack", "key", self.name).text))
+        file = {"services": {"app": IDLE | {"env_file": ".env"}}}
+        self.deploy(file)
+        before = self.values("app")
+        for password in ("zebra-one", "zebra-two"):
+            self.assertNotRegex(self.store(f"PASSWORD={password}", "--deploy"), "zebra|horse")
+            self.assertEqual(self.values("app"), before | {"PASSWORD": password})
+        self.assertNotIn("Updating", self.deploy(file).output)
 
     def test_env_files_of_an_include_and_of_the_command_count_as_dot_env(self) -> None:
         self.write("part/.env", DOT_ENV)

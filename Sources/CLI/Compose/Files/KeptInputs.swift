@@ -61,6 +61,7 @@ extension KeptProject {
         notes.overriddenLines = Set(reader.diagnostics.dotEnvLines.values.flatMap(\.overridden.keys)).sorted()
         decrypted = inputs.decrypted
         keepValues(root, inputs, loader)
+        notes.decryptedSources = sourcesOfDecrypted(inputs, loader)
         if let written = loader.kept, notes.isFromBrowser {
             // Its files give all other values again.
             (files, notes.folders, notes.included) = (written.files, [], [:])

@@ -25,6 +25,8 @@ public struct KeptProject: Hashable, Sendable {
         /// 0.9.0 has stored neither.
         var variableFiles: [String]?
         var overriddenLines: [String]?
+        /// See ``KeptProject/sourcesOfDecrypted(_:_:)``.
+        var decryptedSources: [String: [String]]?
         /// By setting, such as `secrets.key` or `services.web.build`.
         var origins: [String: Origin] = [:]
         /// The secrets and configs that are folders.
@@ -111,6 +113,9 @@ public struct KeptProject: Hashable, Sendable {
     public func load(stack: String, stored: StoredVariables, prepare: (inout ComposeLoader) -> Void = { _ in })
         throws(ComposeError) -> (plan: StackPlan, clearText: ClearText)
     {
+        if let current = withholdingOutdatedValues(stored) {
+            return try current.load(stack: stack, stored: stored, prepare: prepare)
+        }
         let own = variables(values, in: "")
         let given = own.filter { !$0.value.hasPrefix(Self.derived) }
         var loader = ComposeLoader(stack: stack, environment: given, folder: folder) { path in

@@ -1,8 +1,9 @@
+import ClusterModel
 import Testing
 
 @testable import Compose
 
-/// The lines that the editor's fields get in `.env`.
+/// Stored variables and the lines of `.env`.
 @Suite struct DotEnvLinesTests {
     private func dotEnv(_ keys: String, before text: String?) -> String? {
         var project = KeptProject(text: "services: {web: {image: web, \(keys)}}", hidden: [:])
@@ -21,5 +22,24 @@ import Testing
         #expect(dotEnv("env_file: .env", before: "PW=old") == "PW=old")
         #expect(dotEnv("env_file: .env", before: "PW\n") == "PW\n")
         #expect(dotEnv("environment: [PW]", before: nil) == nil)
+    }
+
+    @Test func `A decrypted line is not deployed with the former value of a stored variable`() throws {
+        let text = "services: {web: {image: web, env_file: .env}}"
+        let files: [ComposeFile] = [ComposeFile(name: "compose.yml", bytes: Array(text.utf8))]
+        var loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv") { _ in
+            Array("PW=former-one\nURL=db://${PW}\nLEVEL=info".utf8)
+        }
+        loader.keptPaths = ["/srv/compose.yml"]
+        loader.decrypt = { .opened(DecryptedFile(bytes: $0.file.bytes, salt: [1], publicNames: [])) }
+        try loader.addEnvironment(beside: "compose.yml")
+        let kept: KeptProject = try #require(try loader.load(files).kept)
+        let plan: StackPlan = try kept.load(stack: "app", stored: StoredVariables(["LEVEL": "debug"])).plan
+        let lines: [String] = plan.services[0].spec.task.container.environment
+        #expect(lines == ["LEVEL=debug", "PW=former-one", "URL=db://former-one"])
+        let error = #expect(throws: ComposeError.self) {
+            try kept.load(stack: "app", stored: StoredVariables(["PW": "another"]))
+        }
+        #expect(error?.message.contains("does not keep the value of URL") == true)
     }
 }
