@@ -70,7 +70,7 @@ public struct StackPlan: Hashable, Sendable {
     public var origin: StackOrigin?
     /// The pairs of the last deployment, if they were read with the files. See ``DataFolders/pairs``.
     public var formerFolderPairs: [FolderPair]?
-    /// The volumes that give way to another relative path. No task waits for their data.
+    /// The volumes that give way to another relative path. They are not renamed, so their data stays behind.
     public var replacedVolumes: Set<String> = []
 }
 

@@ -91,11 +91,12 @@ extension DataFolders {
 
     /// Whether a service would lose sight of written data, and get no other data instead.
     ///
-    /// - Parameter unwritten: the volumes that are known to be empty.
-    public func losesData(_ folder: ReplacedFolder, unwritten: Set<String>) -> Bool {
-        let written = volumes.subtracting(unwritten)
-        guard !folder.staysMounted, written.contains(folder.former.volume) else { return false }
-        guard let home = folder.home, written.contains(home.volume) else { return true }
+    /// - Parameters:
+    ///   - unwritten: the volumes that are known to be empty.
+    ///   - mayBeEmpty: the volumes that are not known to have data.
+    public func losesData(_ folder: ReplacedFolder, unwritten: Set<String>, mayBeEmpty: Set<String>) -> Bool {
+        guard !folder.staysMounted, volumes.subtracting(unwritten).contains(folder.former.volume) else { return false }
+        guard let home = folder.home, volumes.subtracting(mayBeEmpty).contains(home.volume) else { return true }
         // Only whole volumes are measured.
         return !home.subpath.isEmpty && !running.values.joined().contains { $0.folderHome == home }
     }

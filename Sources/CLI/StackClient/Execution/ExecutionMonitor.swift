@@ -43,12 +43,10 @@ struct ExecutionMonitor {
             throw await slow.keepStack(after: event, failure, &run.journal)
         }
         note(event, &run)
-        let startsEmpty = policy.overrides.newVolumes
-        guard startsEmpty || !plan.replacedVolumes.isEmpty, [.written, .kept].contains(event.kind),
+        guard policy.overrides.newVolumes, [.written, .kept].contains(event.kind),
             run.step(event.subject)?.action != .remove
         else { return }
         for mount in try await engine.slotVolumes(of: [event.subject]) where mount.Renamed {
-            guard startsEmpty || plan.replacedVolumes.contains(mount.Volume) else { continue }
             try await engine.useVolume(mount.query + [("empty", "1")])
         }
     }
@@ -60,8 +58,7 @@ struct ExecutionMonitor {
         reporter.notes.take(event)
         var found = event.kind == .written ? run.warnings.removeValue(forKey: name) ?? [] : []
         found += event.virtualIPWarnings.map { DaemonWarning(.noVirtualIP, $0) }
-        let isReviewed = policy.overrides.newVolumes || !plan.replacedVolumes.isEmpty
-        found = policy.wait.relevant(found).filter { $0.cause != .volumeRenamed || !isReviewed }
+        found = policy.wait.relevant(found).filter { $0.cause != .volumeRenamed || !policy.overrides.newVolumes }
         // The compose reader has named these, with their lines.
         let told: [String] = plan.service(named: name)?.spec.task.logDriver?.ignoredOptions.map(\.text) ?? []
         for warning in warnings.add(found, of: name) + event.warnings where !told.contains(warning) {

@@ -11,6 +11,8 @@ extension DataFolders {
     private static let pathsAtOnce = 32
     /// The start of a file that tells text from binary data, as in git.
     private static let sampleBytes = 8000
+    /// The size of an empty directory on ext4. Other file systems may keep a small file in as much.
+    private static let emptyFolderBytes: Int64 = 4096
 
     /// Asks the cluster, and looks at the sources of the plan's relative binds.
     package init(for plan: StackPlan, _ engine: EngineClient) async throws {
@@ -84,12 +86,13 @@ extension DataFolders {
         if names.isEmpty { return [] }
         let filters = try EngineClient.filters(names.sorted().map { ("name", $0) })
         let copies = try await engine.clusterVolumes(.size, filters).Volumes
-        // Empty files have no size, and a node reports a first write only after a moment.
-        let reported = Set(try await engine.slotVolumes().filter(\.Written).map(\.Volume))
-        let unwritten = names.subtracting(reported).filter { name in
-            copies.allSatisfy { $0.Name != name || $0.Size == 0 }
+        let slots = try await engine.slotVolumes()
+        // The size counts too, because a node reports a first write only after a moment.
+        let small = names.subtracting(slots.filter(\.Written).map(\.Volume)).filter { name in
+            copies.allSatisfy { $0.Name != name || $0.Size ?? .max <= Self.emptyFolderBytes }
         }
-        return open.filter { losesData($0, unwritten: unwritten) }.map {
+        let unwritten = small.intersection(slots.map(\.Volume))
+        return open.filter { losesData($0, unwritten: unwritten, mayBeEmpty: small) }.map {
             DeploymentLoss(summary: $0.summary, remedy: $0.remedy(inStack: stack), consent: .newVolumes)
         }
     }

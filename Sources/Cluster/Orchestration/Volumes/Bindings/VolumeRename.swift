@@ -66,9 +66,11 @@ extension ClusterTables {
     ///
     /// - Parameter isReturn: the task is of an earlier version than the service's.
     func leavesBehind(_ binding: VolumeBinding, of service: Service, isReturn: Bool = false) -> Bool {
-        guard binding.choice == nil, isNamed(binding, of: service), !service.isFromCommit else { return false }
+        guard binding.choice == nil, isNamed(binding, of: service) else { return false }
         // `volume use` may have carried the data away from the name that a rollback returns to.
         if isReturn || service.isRollingBack, binding.identity.generation > 0 { return false }
+        if service.spec.hasOtherFolder(inPlaceOf: binding) { return true }
+        if service.isFromCommit { return false }
         let specs = [service.spec] + [service.previousSpec].compactMap { $0 }
         // The specs have the backups' labels under the names of their own mounts, which may have placeholders.
         let names = Set([binding.volume] + specs.compactMap { $0.folderName(at: SlotMount.path(binding.target)) })
@@ -101,6 +103,13 @@ extension Service {
 }
 
 extension ServiceSpec {
+    /// Whether the volume of one relative folder gives way to that of another. Two paths are two sets of data, and the
+    /// client has stopped if that loses anything. A volume with backups of its own is mounted by name, and is renamed.
+    fileprivate func hasOtherFolder(inPlaceOf binding: VolumeBinding) -> Bool {
+        guard let name = folderName(at: SlotMount.path(binding.target)), name != binding.volume else { return false }
+        return [name, binding.volume].allSatisfy { $0.contains(VolumeName.folderInfix) } && backupLabels[name] == nil
+    }
+
     fileprivate func folderName(at target: String) -> String? {
         task.container.mounts.first { SlotMount.path($0.target) == target }?.folderName
     }
