@@ -149,6 +149,8 @@ package struct StackDeployment: Sendable {
         shipped.services = shipped.servicesWithoutShippedBinds
         let survey = try await StackSurvey(shipped, policy, muted, adaptsEntrypoints: false)
         try Preflight(survey, muted).checkPruning()
+        // The stack's policy refuses the deployment anyway, and hides from a deployer what it does not allow.
+        guard survey.verdict?.findings.isEmpty ?? true else { return [] }
         return try await DeploymentReview(of: survey, folders, isPreview: false, muted).losses
     }
 

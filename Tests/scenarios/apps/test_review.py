@@ -67,6 +67,11 @@ def write_data(case: "Review") -> None:
     case.swarmctl("exec", f"{case.name}_web.1", "sh", "-c", "echo row >/data/rows")
 
 
+def allow(case: "Review") -> None:
+    """A commit has the rights of a deployer."""
+    case.swarmctl("stack", "allow", case.name, "--bind", case.folder, "--volume", f"{case.name}-data")
+
+
 def create_volume(case: "Review") -> None:
     case.swarmctl("volume", "create", f"{case.name}-data")
 
@@ -131,15 +136,19 @@ ROWS = [
     ),
     Row(
         "compose_project",
-        ALL,
+        "folder editor template",
         "also writes to <folder>/media",
         [compose_up("<name>"), MEDIA],
         [compose_up("tv"), MEDIA],
     ),
     Row(
-        "bound_database", ALL, "SQLite database in WAL mode", [journal("wal"), DATABASE], [journal("delete"), DATABASE]
+        "bound_database",
+        ALL,
+        "SQLite database in WAL mode",
+        [allow, journal("wal"), DATABASE],
+        [allow, journal("delete"), DATABASE],
     ),
-    Row("external_volume", ALL, "volume <name>-data is external", [EXTERNAL], [create_volume, EXTERNAL]),
+    Row("external_volume", ALL, "volume <name>-data is external", [allow, EXTERNAL], [allow, create_volume, EXTERNAL]),
 ]
 
 
@@ -280,9 +289,9 @@ class ReviewOfFolders(ReviewCase):
 
     def test_options_of_a_deployer_never_choose_an_administrators_files(self) -> None:
         self.lay_out("project", variable("${PW:-none}") | {"private.env": "PW=private"})
-        self.bed.enrol(self.name, "--deploy", self.name)
+        self.bed.enrol("ann", "--deploy", self.name)
         words = ("deploy", "--resolve-image=never", self.name)
-        own = self.command_of(self.name, "swarmctl", "stack", *words)
+        own = self.command_of("ann", "swarmctl", "stack", *words)
         self.execute(*own, "--env-file=private.env", cwd=self.folder / "project")
         self.assertIn("Repeating", self.execute(*own, cwd=self.folder / "project").stderr)
         self.assertNotIn("Repeating", self.run_in(*words, must_succeed=False).stderr)
