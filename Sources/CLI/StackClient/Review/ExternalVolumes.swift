@@ -14,7 +14,9 @@ struct ExternalVolumes {
         let specs: [ServiceSpec] = survey.plan.services.map(\.spec)
         let mounted = Set(specs.flatMap { $0.task.container.mounts.compactMap(\.folderName) })
         missing = survey.plan.externalVolumes.filter { mounted.contains($0.key) && !$0.key.contains("{{") }
-        do { try await dropExisting(engine) } catch let failure as CommandFailure where failure.httpStatus == 404 {
+        do { try await dropExisting(for: survey.plan.name, engine) } catch let failure as CommandFailure
+            where failure.httpStatus == 404
+        {
             missing = [:]
         }
         let running: [Docker.Mount] = survey.deployed.flatMap { $0.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [] }
@@ -25,11 +27,13 @@ struct ExternalVolumes {
         if !open.isEmpty { explained.formUnion(await engine.backups(of: open).Backups.map(\.Volume)) }
     }
 
-    private mutating func dropExisting(_ engine: EngineClient) async throws {
+    private mutating func dropExisting(for stack: String, _ engine: EngineClient) async throws {
         // A node may not have reported a new volume yet.
         for attempt in 0...CommandLimits.externalVolumeRetries where !missing.isEmpty {
             if attempt > 0 { try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds)) }
-            for volume in try await engine.clusterVolumes(.stored).Volumes { missing[volume.Name] = nil }
+            for volume in try await engine.clusterVolumes(.stored, [("stack", stack)]).Volumes {
+                missing[volume.Name] = nil
+            }
             for name in missing.keys where attempt == 0 {
                 // Plugins have volumes that no node reports.
                 if (try? await engine.send("GET", ["volumes", name])) != nil { missing[name] = nil }

@@ -55,7 +55,7 @@ extension EngineAPI {
         let wanted = tables.transfers.filter { filters["transfer"].contains($0.id.description) }
         let entries = VolumeEntry.all(in: tables, now: cluster.now(), isForProblems: hasProblems == true).filter {
             entry in
-            caller.rights.mayView(entry.volume.stack) && isNamed(entry.volume.name)
+            isShown(entry.volume, forStack: query["stack"], in: tables) && isNamed(entry.volume.name)
                 && (nodes.isEmpty || nodes.contains(entry.node.id))
                 && (hasProblems == nil || hasProblems == !entry.problems.isEmpty)
                 && (filters["transfer"].isEmpty || wanted.contains { $0.id == entry.transfer?.id })
@@ -81,6 +81,16 @@ extension EngineAPI {
                     if !caller.isAdministrator { transfer.Fault = tables.fault(of: $0)?.withoutCommands }
                     return transfer
                 }, Warnings: survey.warnings.sorted()))
+    }
+
+    /// - Parameter stack: its deployers also see the external volumes that it may mount, so that a deployment can tell
+    ///   whether they exist.
+    private func isShown(_ volume: NodeVolume, forStack stack: String?, in tables: ClusterTables) -> Bool {
+        if caller.rights.mayView(volume.stack) { return true }
+        guard let stack, caller.rights.mayDeploy(stack) else { return false }
+        let policy: StackPolicy = tables.policy(ofStack: stack)
+        return policy.allows(.unconfined) || volume.stack.isEmpty && volume.name.hasPrefix(stack + "_")
+            || policy.values(.volume).contains { Rights.pattern($0, matches: volume.name) }
     }
 
     fileprivate func drainMoves(_ query: Query) async throws -> Response {
