@@ -7,10 +7,11 @@ from typing import Any
 from harness import IMAGE, LabCase, Result
 
 ON_WORKER = {"placement": {"constraints": ["node.role == worker"]}, "update_config": {"monitor": "100ms"}}
+IDLE = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "deploy": ON_WORKER}
 
 
 def idle(*volumes: str, **keys: object) -> dict[str, Any]:
-    return {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "volumes": volumes, "deploy": ON_WORKER} | keys
+    return IDLE | {"volumes": volumes} | keys
 
 
 class EditCase(LabCase):
@@ -104,6 +105,17 @@ class EditedFiles(EditCase):
         self.assertEqual(self.inside("web", "echo $LEVEL"), "debug")
         self.known["web"] = self.task_ids()["web"]
         self.expect_replaced("proxy")
+
+    def test_a_deployers_edit_is_deployed(self) -> None:
+        path = self.write("file", "old")
+        self.bed.enrol("ann", "--deploy", self.name)
+        self.swarmctl("stack", "allow", self.name, "--bind", f"{path}:ro")
+        file = self.write("a.yml", {"services": {"web": idle(f"{path}:/file:ro")}})
+        deploy = self.command_of("ann", "swarmctl", "stack", "deploy", "--resolve-image=never", "-c", file, self.name)
+        self.execute(*deploy)
+        self.replace(path, "new")
+        self.execute(*deploy)
+        self.assertEqual(self.inside("web", "cat /file"), "new")
 
 
 class EditedFilesAfterRestarts(EditCase):

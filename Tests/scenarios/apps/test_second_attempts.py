@@ -13,7 +13,8 @@ QUICK = {"update_config": {"monitor": "100ms"}, "restart_policy": {"delay": "100
 
 
 def stack(**keys: object) -> dict[str, Any]:
-    return {"services": {"web": {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "deploy": QUICK} | keys}}
+    web = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "deploy": QUICK}
+    return {"services": {"web": web | keys}}
 
 
 class SecondAttempts(LabCase):
