@@ -1,4 +1,3 @@
-import AccessSchema
 import Compose
 import DockerSchema
 import SourceSchema
@@ -55,9 +54,10 @@ extension CommitDeployment {
 
     /// A silent deployment of the commit that runs, for reading its files; nil if that commit is not known.
     private func deployedCommit() async throws -> CommitDeployment? {
-        guard let number = job.Baseline?.Revision else { return nil }
-        let revisions = try await engine.rememberedRevisions(ofStack: job.Stack).filter { $0.Number <= number }
-        guard let id = revisions.compactMap(\.Commit).first, CommitFacts.isID(id) else { return nil }
+        guard job.Baseline?.Revision != nil else { return nil }
+        // The stack's revisions lack a commit that has only renamed a folder, because it has changed no service.
+        let source: SourceView = try await engine.get(["stacks", job.Stack, "source"])
+        guard let id = source.Deployed?.Commit, CommitFacts.isID(id) else { return nil }
         var former = self
         former.commit = CommitFacts(id: id, author: "", subject: "")
         former.folder = folder + ".deployed"

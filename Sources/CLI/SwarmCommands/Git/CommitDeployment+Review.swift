@@ -171,7 +171,7 @@ extension CommitDeployment {
 
 extension EngineClient {
     /// Empty for a stack that has been removed.
-    func rememberedRevisions(ofStack name: String) async throws -> [AccessJSON.Revision] {
+    fileprivate func rememberedRevisions(ofStack name: String) async throws -> [AccessJSON.Revision] {
         do { return try await get(["stacks", name, "revisions"]) } catch let failure as CommandFailure
             where failure.httpStatus == 404
         {
