@@ -202,25 +202,28 @@ class Commits(GitCase):
     def warnings(self) -> str:
         return "\n".join(self.source()["Deployed"]["Warnings"])
 
-    def test_deleted_line_or_env_file_is_deployed_with_a_warning(self) -> None:
+    def test_deleted_line_is_deployed_with_a_warning_and_a_deleted_env_file_is_held(self) -> None:
         repository = self.begin({"A": "${A}", "B": "${B}", "URL": "${URL}"}, "A=sale\nB=b\nURL=shop/$A\n")
         self.await_commit(repository.commit({".env": "B=b\nURL=shop/$A\n"}))
         self.assertEqual(self.environment(self.name), ["A=", "B=b", "URL=shop/"])
         self.assertIn("deployed although environment.A", self.warnings())
         repository.git("rm", ".env")
-        self.await_commit(repository.commit({}))
+        commit = repository.commit({})
+        self.assertIn("environment.B", self.await_hold(commit)["Why"])
+        self.swarmctl("stack", "approve", self.name, commit)
+        self.await_commit(commit)
         self.assertEqual(self.environment(self.name), ["A=", "B=", "URL="])
         self.assertIn("deployed although environment.B", self.warnings())
 
-    def test_deleted_env_file_is_held_for_its_encrypted_values_only(self) -> None:
+    def test_deleted_encrypted_env_file_is_held_until_its_values_are_given(self) -> None:
         dot_env = encrypted("app.env", self.swarmctl("stack", "key", self.name).text)
         repository = self.begin({"A": "${PASSWORD}", "B": "${COLOR_unencrypted}"}, dot_env)
         repository.git("rm", ".env")
         commit = repository.commit({})
         self.assertIn("environment.A", self.await_hold(commit)["Why"])
-        self.follow("-e", "PASSWORD=given")
+        self.follow("-e", "PASSWORD=given", "-e", "COLOR_unencrypted=red")
         self.await_commit(commit)
-        self.assertEqual(self.environment(self.name), ["A=given", "B="])
+        self.assertEqual(self.environment(self.name), ["A=given", "B=red"])
 
     def test_value_by_hand_outlasts_an_empty_commit_and_a_deleted_line(self) -> None:
         repository = self.begin({"A": "${A}", "B": "${B}"}, "A=committed\n")

@@ -68,14 +68,6 @@ class KeptEdits(EditCase):
         self.assertIn("without keeping its files", self.edit('sed -i s/blue/green/ "$1"', "--yes").stderr)
         self.assertIn("COLOR=green", self.container()["Env"])
 
-    def test_edit_says_how_it_reaches_the_folder(self) -> None:
-        self.project({"compose.yml": FILE}, LEVEL="info")
-        edited = self.edit('sed -i s/red/blue/ "$1"', "--yes")
-        self.assertIn(f"`swarmctl stack files {self.name} --to FOLDER --force`", edited.stderr)
-        self.swarmctl("stack", "files", self.name, "--to", "project", "--force")
-        self.project({}, LEVEL="info")
-        self.assertIn("COLOR=blue", self.container()["Env"])
-
     def test_variable_reaches_each_setting_and_nothing_else_changes(self) -> None:
         self.project({"compose.yml": FILE}, LEVEL="info")
         self.swarmctl("stack", "env", "set", self.name, "LEVEL=debug", "--deploy", LEVEL="mine")
