@@ -142,6 +142,16 @@ class FolderVolumes(PathCase):
         self.ship(stack(db=["./pg17:/data"], old=["./pg15:/data"]))
         self.assertEqual((self.inside("ls /data"), self.inside("cat /data/version", "old")), ("", "15"))
 
+    def test_a_folder_inside_another_is_kept_by_its_subpath(self) -> None:
+        self.ship(stack(db=["./all/a:/data"], backup=["./all:/all"]))
+        self.inside("echo 15 >/data/version")
+        task, said = self.task(), self.ship(stack(db=["./all/b:/data"]), "--prune", must_succeed=False)
+        mount = "{type: volume, source: folder.all, target: /data, volume: {subpath: a}}"
+        self.assertIn(mount, said)
+        kept = json.dumps(stack(db=["MOUNT"]) | {"volumes": {"folder.all": None}}).replace('"MOUNT"', mount)
+        self.deploy(kept, "--prune")
+        self.assertEqual((self.task(), self.inside("cat /data/version")), (task, "15"))
+
     def test_a_services_user_owns_its_new_folders(self) -> None:
         # The image has /www with a file of root, and lacks /data.
         file = stack(db=["./data:/data", "./www:/www", "./all/inner:/inner"], all=["./all:/all", "./data:/www"])
@@ -191,8 +201,8 @@ class RenamedFoldersOfTheLastRelease(PathCase):
         tasks = self.task(), self.tasks("shipped_db")[0]["ID"]
         self.kill("n1")
         self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), "n1")
-        client = (self.current / "swarmctl", "-H", self.bed.socket())
-        eventually(lambda: self.execute(*client, "stack", "deploy", "--ship-files", "-c", "shipped.yml", "shipped"))
+        client = (self.current / "swarmctl", "-H", self.bed.socket(), "stack", "deploy", "--resolve-image=never")
+        eventually(lambda: self.execute(*client, "--ship-files", "-c", "shipped.yml", "shipped"))
         self.assertIn(LOSS, self.push(NEW, "held"))
         self.push(renamed | {"x-note": "another commit"})
         self.assertEqual((self.task(), self.tasks("shipped_db")[0]["ID"]), tasks)
