@@ -46,6 +46,8 @@ package struct DeploymentPolicy: Sendable {
     /// Whether an external volume that no node has refuses the deployment.
     package var isStrict = false
     package var overrides = Overrides()
+    /// Whether services that were taken over keep their containers' images, as with `docker compose up -d`.
+    package var keepsTakenImages: Bool = false
     package var way: DeploymentWay = .folder
     /// Whether the review also names the Compose projects on the daemon's machine that cause no loss.
     package var looksForCompose = false
@@ -78,7 +80,8 @@ package struct DeploymentPolicy: Sendable {
 
     /// When to resolve a service's image. `pull_policy: always` raises `changed` to `always` for that service.
     func resolution(for service: ServicePlan) -> ImageResolution {
-        resolution == .changed && service.looksUpImage ? .always : resolution
+        if keepsTakenImages, !service.looksUpImage, service.hasTakenImage { return .changed }
+        return resolution == .changed && service.looksUpImage ? .always : resolution
     }
 
     /// Whether the managers resolve the service's tag. With `always`, it is among the ``ResolvedImages``, and they only

@@ -57,6 +57,11 @@ package struct OneOffCommand {
         let files = try await StagedFiles(packing: folders, engine)
         let survey = try await StackSurvey(files.plan, policy, engine)
         try Preflight(survey, engine).checkPolicy()
+        if let loss = try await ExternalVolumes(missingIn: survey, engine).losses.first {
+            throw CommandFailure(
+                "the command did not start: \(loss.summary).\n\(loss.remedy), or create it with `swarmctl volume create`."
+            )
+        }
         let images = try await deployment.provideImages(survey, files)
         let plan = images.plan
         var (objects, created) = (survey.objects, [StackObjects.Unused]())

@@ -3,7 +3,6 @@
 import json
 import os
 import pty
-import re
 import signal
 import sqlite3
 from collections.abc import Callable
@@ -90,6 +89,7 @@ EDITS, ALL = "folder editor commit", "folder editor commit template"
 LOST, MEDIA = "environment.PW of service <name>_web would ", project(volumes=["<folder>/media:/media"])
 DATABASE = project(volumes=["<folder>/app.db:/app.db"])
 EXTERNAL = project(volumes=["data:/data"], top={"volumes": {"data": {"external": True, "name": "<name>-data"}}})
+LINE = project(env_file="web.env") | {"web.env": "PW=${SECRET:-admin}"}
 OVERRIDE = {"prod.yml": json.dumps({"services": {"web": {"environment": {"DOOR": "locked"}}}})}
 ROWS = [
     Row(
@@ -112,6 +112,13 @@ ROWS = [
         "hostname of service <name>_web would get its default",
         [project("HOST=shop", hostname="${HOST:-box}"), project(hostname="${HOST:-box}")],
         [project("HOST=box", hostname="${HOST:-box}"), project(hostname="${HOST:-box}")],
+    ),
+    Row(
+        "missing_env_file_of_a_line",
+        EDITS,
+        LOST + "get its default",
+        [LINE | {".env": "SECRET=teapot"}, LINE],
+        [LINE | {".env": "SECRET=teapot"}, LINE | {".env": "OTHER=1"}],
     ),
     Row(
         "undone_edit",
@@ -226,12 +233,48 @@ class ReviewOfFolders(ReviewCase):
             "folder", [door("ajar"), lambda _: self.swarmctl("service", "scale", f"{self.name}_web=2"), door("ajar")]
         )
 
-    def test_advised_copy_of_the_edit_ends_the_stop(self) -> None:
+    def test_edit_that_a_folder_has_brought_is_no_longer_protected(self) -> None:
         self.passes("folder", [door("ajar"), close_door])
-        self.run_in(*re.search(r"`swarmctl stack (files .*?)`", self.by_folder(door("ajar")))[1].split())
+        self.run_in("files", self.name, "--to", ".", "--force")
         self.run_in("deploy", "--resolve-image=never")
         self.assertEqual(self.environment(), ["DOOR=locked", "TITLE=shop"])
         self.assertEqual(self.by_folder(door("ajar")), "")
+
+    def test_edit_of_a_top_level_key_or_of_dot_env_is_protected(self) -> None:
+        def host(name: str, **top: object) -> Project:
+            return project(f"HOST={name}", top, hostname="${HOST}")
+
+        self.passes("editor", [host("old"), host("new", **{"x-swarm-edition": 2027})])
+        self.assertRegex(self.by_folder(host("old")), "the edit of hostname of .*; the edit of x-swarm-edition")
+
+    def test_same_env_file_at_another_path_may_lose_a_line_but_an_example_may_not(self) -> None:
+        file = project(environment={"PW": "${PW:-admin}", "LOG": "${LOG:-info}", "SITE": "${SITE}"})
+        self.by_folder(file | {".env": "SITE=shop\nPW=teapot\nLOG=debug"}, folder="run-1")
+        self.assertEqual(self.by_folder(file | {".env": "SITE=shop\nPW=teapot"}, folder="run-2"), "")
+        self.assertIn("This .env differs", self.by_folder(file | {".env": "SITE=example"}, folder="laptop"))
+
+    def test_files_that_name_another_stack_do_not_get_the_last_options(self) -> None:
+        file = project("DB=test", {"name": "${STACK}"}, environment=["DB"])
+        self.lay_out("project", file | {"prod.env": "DB=prod"})
+        self.run_in("deploy", "--resolve-image=never", "--env-file=prod.env", STACK=self.name)
+        self.run_in("deploy", "--resolve-image=never", STACK=f"{self.name}-test")
+        self.assertEqual(self.environment(stack=f"{self.name}-test"), ["DB=test"])
+
+    def test_consent_to_a_missing_volume_is_none_to_a_renamed_one(self) -> None:
+        def file(*mounts: str) -> Project:
+            return project(volumes=mounts, top={"volumes": {"old": {}, "new": {}, "other": {"external": True}}})
+
+        self.passes("editor", [file("old:/data"), write_data])
+        draft = {"name": self.name, "compose": file("new:/data", "other:/other")["compose.yml"]}
+        draft["versions"] = [json.loads(self.ask(f"stack?name={self.name}"))["version"]]
+        preview = json.loads(self.ask("stack/preview", draft))
+        said = self.ask("stack/deploy", draft | {"seen": preview["seen"], "accepted": preview["questions"]})
+        self.assertIn("volume use", said)
+        self.assertNotIn('"done"', said)
+
+    def test_command_does_not_create_an_external_volume(self) -> None:
+        self.lay_out("project", {name: self.filled(text) for name, text in EXTERNAL.items()})
+        self.fails_with("is external", self.run_in, "run", "--resolve-image=never", "--stack", self.name, "web", "true")
 
     def test_override_file_is_left_out_only_if_it_is_gone(self) -> None:
         self.by_folder(door("ajar") | OVERRIDE)
@@ -294,7 +337,9 @@ class ReviewOfFolders(ReviewCase):
         own = self.command_of("ann", "swarmctl", "stack", *words)
         self.execute(*own, "--env-file=private.env", cwd=self.folder / "project")
         self.assertIn("Repeating", self.execute(*own, cwd=self.folder / "project").stderr)
-        self.assertNotIn("Repeating", self.run_in(*words, must_succeed=False).stderr)
+        self.fails_with("add them to the command: --env-file private.env", self.run_in, *words)
+        self.run_in(*words, "--env-file", "private.env")
+        self.assertIn("Repeating", self.run_in(*words).stderr)
 
     def test_stack_of_the_last_release_is_repeated_and_replaces_no_task(self) -> None:
         self.lay_out("project", variable("${PW:-admin}${NEVER}", "PW=teapot") | OVERRIDE)

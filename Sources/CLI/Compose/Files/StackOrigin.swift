@@ -7,13 +7,14 @@ public struct StackOrigin: Codable, Hashable, Sendable {
     public struct Edit: Codable, Hashable, Sendable {
         /// See ``WrittenSetting/path``.
         public var path: String
+        /// Whether the digests are of ``WrittenSetting/text``, and not of the written one.
+        public var isOfText: Bool
         public var before: String?
         public var after: String?
 
-        public init(path: String, before: String?, after: String?) {
+        public init(path: String, isOfText: Bool) {
             self.path = path
-            self.before = before
-            self.after = after
+            self.isOfText = isOfText
         }
     }
 

@@ -15,6 +15,11 @@ public struct WrittenSetting: Hashable, Sendable {
 
 /// Flattens merged files into their ``WrittenSetting``s.
 struct WrittenSettings {
+    /// The top-level keys with an effect of their own. Others only hold anchors.
+    private static let sections: Set<String> = [
+        "services", "networks", "volumes", "secrets", "configs", "x-http", StackReader.shippingKey,
+        StackReader.autoUpdateKey, Edition.key,
+    ]
     private static let listsOfPairs: Set<String> = ["environment", "labels", "annotations", "sysctls", "args"]
     /// The order of these lists matters, so each is one value.
     private static let commands: Set<String> = ["command", "entrypoint", "test", "exec", "x-pre-deploy"]
@@ -28,7 +33,7 @@ struct WrittenSettings {
         self.project = project
         self.loader = loader
         guard case .map(let sections) = root.content else { return }
-        for section in sections where ["services", "networks", "volumes", "secrets", "configs"].contains(section.key) {
+        for section in sections where Self.sections.contains(section.key) {
             add(section.value, at: section.key, key: section.key)
         }
         for service in plan.services { addLinesOfEnvFiles(of: service, at: root.place) }

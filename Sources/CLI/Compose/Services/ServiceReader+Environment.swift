@@ -14,14 +14,21 @@ extension ServiceReader {
         var dotEnvLines: [String: String] = [:]
         for item in try service["env_file"]?.itemsOrSelf() ?? [] {
             let outer = exchange(&stack.diagnostics.incompleteLines, with: [:])
+            let earlier: [String: [String]] = exchange(&stack.diagnostics.inputs.templates, with: [:])
             let found = try variables(ofFile: item, over: values.merging(known) { $1 })
+            let templates: [String: [String]] = exchange(&stack.diagnostics.inputs.templates, with: earlier)
+            stack.diagnostics.inputs.templates.merge(templates, uniquingKeysWith: +)
             let incomplete = exchange(&stack.diagnostics.incompleteLines, with: outer)
+            values.merge(found.values) { $1 }
+            let outside: [String: String] = stack.environment(at: item.place)
             for (name, value) in found.values {
+                let defaulted: String? = Element.variableNames(in: templates[name]?.last).first {
+                    !$0.isEmpty && (outside[$0] ?? known[$0] ?? ($0 == name ? nil : values[$0]) ?? "").isEmpty
+                }
                 missing[name] =
                     incomplete[name].map { (.unsetInLine(of: name), $0) }
-                    ?? (value.isEmpty ? (.optional(name), item.place) : nil)
+                    ?? (defaulted ?? (value.isEmpty ? name : nil)).map { (.optional($0), item.place) }
             }
-            values.merge(found.values) { $1 }
             let isDotEnv = isVariableFile(item)
             for (name, value) in found.values {
                 interpreted[name] = found.interpreted[name]

@@ -14,6 +14,8 @@ package struct DeploymentLoss: Hashable, Sendable {
     /// The way to avoid the loss, as a sentence without a full stop. It does not name the ``consent``.
     package var remedy: String
     package var consent: Consent
+    /// Whether the deployment can go on only with the plan that `--new-volumes` makes.
+    var changesPlan: Bool = false
 
     package init(summary: String, remedy: String, consent: Consent = .loss) {
         self.summary = summary
@@ -57,19 +59,18 @@ extension [DeploymentLoss] {
 }
 
 extension DeploymentPolicy {
-    /// Goes on despite these losses. A loss that appears later, while the user decides, still stops the deployment,
-    /// unless it is of volumes: their consent changes the plan.
+    /// Goes on despite these losses. One that appears while the user decides still stops the deployment.
     package mutating func accept(_ losses: [DeploymentLoss]) {
         overrides.accepted.formUnion(losses.map(\.summary))
-        if losses.contains(where: { $0.consent == .newVolumes }) { overrides.newVolumes = true }
-        if losses.contains(where: { $0.consent == .sharedVolumes }) { overrides.sharedVolumes = true }
+        if losses.contains(where: \.changesPlan) { overrides.newVolumes = true }
     }
 
     func accepts(_ loss: DeploymentLoss) -> Bool {
+        if overrides.accepted.contains(loss.summary) { return true }
         switch loss.consent {
-        case .loss: overrides.loss || overrides.accepted.contains(loss.summary)
-        case .newVolumes: overrides.newVolumes
-        case .sharedVolumes: overrides.sharedVolumes
+        case .loss: return overrides.loss
+        case .newVolumes: return overrides.newVolumes
+        case .sharedVolumes: return overrides.sharedVolumes
         }
     }
 }

@@ -103,8 +103,11 @@ extension DeploymentReview {
         let policy: DeploymentPolicy = survey.policy
         let emptied: [DeploymentLoss] = folders?.emptiedBinds ?? []
         // A script that does not wait may create the folder next.
-        if policy.wait.detach { notices += emptied.map(\.summary) } else { losses += emptied }
-        losses += folders?.losses ?? []
+        if policy.wait.detach { notices += emptied.map(\.summary) }
+        for var loss in (policy.wait.detach ? [] : emptied) + (folders?.losses ?? []) {
+            loss.changesPlan = true
+            losses.append(loss)
+        }
         for renaming in renamings {
             // The managers decide whether the task waits, and say so in their answer to the update.
             if case .volume = renaming.kind, !isPreview, !policy.overrides.newVolumes { continue }

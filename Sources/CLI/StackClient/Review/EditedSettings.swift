@@ -12,6 +12,10 @@ struct EditedSettings {
         Dictionary(settings.map { (KnownInputs.digest($0.key), $0.value) }) { first, _ in first }
     }
 
+    private static func digest(of setting: WrittenSetting, for edit: StackOrigin.Edit) -> String {
+        KnownInputs.digest(edit.isOfText ? setting.text : setting.written)
+    }
+
     /// Adds the changes of one more edit, and drops those that it takes back.
     ///
     /// - Parameter original: nil if the files before the edit are not known.
@@ -22,10 +26,12 @@ struct EditedSettings {
         let new: [String: WrittenSetting] = Self.byDigest(edited)
         var result: [String: StackOrigin.Edit] = edits
         for (key, setting) in old.merging(new, uniquingKeysWith: { first, _ in first }) where result[key] == nil {
-            result[key] = StackOrigin.Edit(
-                path: setting.path, before: old[key].map { KnownInputs.digest($0.written) }, after: nil)
+            // An edit of `.env` changes the text of a setting, but not how it is written.
+            var edit = StackOrigin.Edit(path: setting.path, isOfText: old[key]?.written == new[key]?.written)
+            edit.before = old[key].map { Self.digest(of: $0, for: edit) }
+            result[key] = edit
         }
-        for key in result.keys { result[key]?.after = new[key].map { KnownInputs.digest($0.written) } }
+        for (key, edit) in result { result[key]?.after = new[key].map { Self.digest(of: $0, for: edit) } }
         return result.filter { $0.value.before != $0.value.after }
     }
 
@@ -48,7 +54,7 @@ struct EditedSettings {
         let subjects = Set(lacking.values.map(\.path)).compactMap { Self.subject(at: $0, in: plan, running) }
         let remedy: String =
             plan.checkout == nil
-            ? "Copy the edited files here with `swarmctl stack files \(plan.name) --to . --force`"
+            ? "Make that change here too, as `swarmctl stack files \(plan.name)` shows it"
             : "Commit the edit, which `swarmctl stack files \(plan.name)` shows"
         return Set(subjects).sorted().map {
             DeploymentLoss(
@@ -60,7 +66,7 @@ struct EditedSettings {
     private static func subject(at path: String, in plan: StackPlan, _ running: [Docker.ServiceSpec]) -> String? {
         guard let (key, field) = WrittenSetting.inService(path) else {
             // The declaration of a volume or network belongs to a service's setting, which has its own edit.
-            return path.split(separator: ".").count > 2 ? path : nil
+            return path.hasPrefix("x-") || path.split(separator: ".").count > 2 ? path : nil
         }
         let name: String = "\(plan.name)_\(key)"
         let old: Docker.ServiceSpec? = running.first { $0.Name == name }

@@ -84,9 +84,13 @@ package struct KnownInputs: Hashable, Sendable {
     }
 
     /// Whether `.env` is known to have had no such line, or one with another value.
-    func hadOtherLine(_ name: String, than value: String) -> Bool {
-        guard let hadDigest = lists(name + "=", in: .lines) else { return false }
-        return hadDigest ? lists(Self.word(ofLine: name, value: value), in: .lines) == false : !mayHaveHadLine(name)
+    func lackedLine(_ name: String, with value: String) -> Bool {
+        hadLine(name, otherThan: value) || lists(name + "=", in: .lines) == false && !mayHaveHadLine(name)
+    }
+
+    /// Whether `.env` is known to have had this line with another value.
+    func hadLine(_ name: String, otherThan value: String) -> Bool {
+        lists(name + "=", in: .lines) == true && lists(Self.word(ofLine: name, value: value), in: .lines) == false
     }
 
     /// Whether the setting is known not to have had this text.

@@ -23,7 +23,7 @@ package struct LastDeployment: Sendable {
     var inputs: KnownInputs?
     /// The services as it has left them; nil if they are not known.
     var services: [Docker.ServiceSpec]?
-    /// Whether the new files come with its `.env`, or with the files of its `--env-file`.
+    /// Whether the new files come with its `.env` or `--env-file`, or with a copy whose lines have the same values.
     var hasDotEnv: Bool
     /// The variables of `git follow`.
     var variables: [String: String]
@@ -55,7 +55,9 @@ package struct LastDeployment: Sendable {
         case .folder:
             let last: FolderDeployment? = origin.folders.first
             let isSame: Bool = last?.folder == plan.command?.folder && last?.envFiles == plan.command?.envFiles
-            self.init(.files, inputs: stored, hasDotEnv: plan.hasEnvFile && isSame)
+            // A pipeline may check the same file out at another path each time.
+            let isCopy: Bool = plan.envLines.allSatisfy { stored?.hadLine($0.key, otherThan: $0.value) != true }
+            self.init(.files, inputs: stored, hasDotEnv: plan.hasEnvFile && (isSame || isCopy))
             if !isSame || last?.client != plan.command?.client { lines = nil }
         }
     }
@@ -63,7 +65,7 @@ package struct LastDeployment: Sendable {
     /// The lines of `.env` that have changed since, but have no effect because a stored variable overrides them.
     package func hiddenLines(in plan: StackPlan) -> [DeploymentLoss] {
         plan.usedStoredVariables.sorted { $0.key < $1.key }.compactMap { name, stored in
-            guard let value = plan.envLines[name], value != stored, lines?.hadOtherLine(name, than: value) == true
+            guard let value = plan.envLines[name], value != stored, lines?.lackedLine(name, with: value) == true
             else { return nil }
             return DeploymentLoss(
                 summary: "the line of \(name) in .env has changed, but the stored variable \(name) overrides it",

@@ -89,6 +89,8 @@ struct LostValues {
         switch missing.cause {
         case _ where lacksDotEnv(missing) && plan.checkout != nil:
             remedy = "The commit lacks the .env of the last one: commit that file, encrypted if it has secrets"
+        case _ where lacksDotEnv(missing) && plan.hasEnvFile:
+            remedy = "This .env differs from the last deployment's, and lacks a value that it had: add that line"
         case _ where lacksDotEnv(missing):
             remedy = "The .env of the last deployment is missing: bring that file here, or name it with --env-file"
         case .unset(let name), .optional(let name):

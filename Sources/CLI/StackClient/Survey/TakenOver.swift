@@ -3,7 +3,6 @@ package import Compose
 import Deploying
 package import DockerSchema
 import Primitives
-package import SwarmClient
 
 /// The part of a service that `migrate compose` has taken from Compose's containers, and that its files do not say.
 ///
@@ -27,8 +26,10 @@ package struct TakenOver: Codable, Hashable, Sendable {
 
     package init(image: String) { self.image = image }
 
-    package init?(of spec: Docker.ServiceSpec) {
-        guard let text = spec.Labels?[Self.label],
+    package init?(of spec: Docker.ServiceSpec) { self.init(labels: spec.Labels ?? [:]) }
+
+    init?(labels: [String: String]) {
+        guard let text = labels[Self.label],
             let stored = try? DockerJSON.decode(Self.self, from: Array(text.utf8))
         else { return nil }
         self = stored
@@ -77,7 +78,8 @@ extension StackPlan {
             let keepsImage =
                 present.TaskTemplate?.ContainerSpec?.Image == taken.image
                 && present.Labels?[StackLabels.image] == service.spec.task.container.image
-                && policy.resolution != .always && !(policy.buildsAll && service.build != nil)
+                && (policy.resolution != .always || policy.keepsTakenImages && !service.looksUpImage)
+                && !(policy.buildsAll && service.build != nil)
             if keepsImage, let build = service.build {
                 let text = "service \(service.key) keeps the image that Compose has built: --build builds it again"
                 hints.append(ComposeWarning(text, at: build.place, cause: .hint))
@@ -108,11 +110,7 @@ extension Mount {
     package var bindsData: Bool { dataPath != nil && !readOnly }
 }
 
-extension EngineClient {
-    /// Whether a service of the stack still runs the image that its container had.
-    package func runsTakenImages(stack: String) async throws -> Bool {
-        try await services(ofStack: stack).map(\.Spec).contains { spec in
-            TakenOver(of: spec).map { $0.image == spec.TaskTemplate?.ContainerSpec?.Image } == true
-        }
-    }
+extension ServicePlan {
+    /// Whether it has the image that its container had.
+    var hasTakenImage: Bool { TakenOver(labels: spec.labels)?.image == spec.task.container.image }
 }

@@ -64,12 +64,8 @@ struct StackTarget: ParsableArguments {
     func policy(for plan: StackPlan, _ files: ComposeOptions, _ registry: RegistryAuthOptions, _ engine: EngineClient)
         async throws -> DeploymentPolicy
     {
-        var resolution: ImageResolution? = resolveImage
-        // As with `docker compose up -d`, a project that was taken over keeps its images.
-        if resolution == nil, files.composeFile.isEmpty, try await engine.runsTakenImages(stack: plan.name) {
-            resolution = .changed
-        }
-        var policy = DeploymentPolicy(resolution: resolution, prunes: prune)
+        var policy = DeploymentPolicy(resolution: resolveImage, prunes: prune)
+        policy.keepsTakenImages = resolveImage == nil && files.composeFile.isEmpty
         policy.registry = try await registry.limited(to: plan, engine).choice
         (policy.isStrict, policy.overrides, policy.looksForCompose) = (files.strict, review.overrides, true)
         return policy

@@ -16,7 +16,8 @@ struct RepeatedDeployment {
 
     var note: String? { words.isEmpty ? nil : "Repeating the last deployment from this folder: \(words.shellLine)" }
 
-    /// - Throws: ``CommandFailure`` if the folder has deployed several stacks, or an env file is gone.
+    /// - Throws: ``CommandFailure`` if the folder has deployed several stacks, an env file is gone, or a deployer
+    ///   may have chosen the options.
     init(_ typed: ComposeOptions, name: String?, shipsFiles: Bool, _ engine: EngineClient) async throws {
         files = typed
         self.name = name
@@ -43,6 +44,18 @@ struct RepeatedDeployment {
             self.name = stack
             words.append(stack)
         }
+        guard !last.isForeign || words.isEmpty else {
+            throw CommandFailure(
+                "a deployer has changed stack \(stack), so the options of this folder's last deployment are not "
+                    + "repeated unseen. If they are right, add them to the command: \(words.shellLine)",
+                status: .wrongUsage)
+        }
+        // The files may name another stack now, as with `name: ${STACK}`, which must not get this one's options.
+        if self.name == nil, !words.isEmpty, probe.envFile == typed.envFile, try files.defaultStack()?.name != stack {
+            files = typed
+            self.shipsFiles = shipsFiles
+            words = []
+        }
     }
 
     /// The stack that the working folder stands for, and its last deployment from there.
@@ -59,7 +72,6 @@ struct RepeatedDeployment {
         let hasOwnFiles: Bool = (try? typed.names) != nil
         var found = stacks.compactMap { stack -> (stack: EngineClient.KnownStack, last: FolderDeployment)? in
             let last = stack.origin.folders.first { last in
-                if last.isForeign { return false }
                 if stack.name == known { return last.folder == here || last.workingFolder == here }
                 // Another machine may have another project at this path.
                 return last.client == ClientMachine.hostName
