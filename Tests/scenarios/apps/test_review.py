@@ -247,6 +247,40 @@ class ReviewOfFolders(ReviewCase):
         self.passes("editor", [host("old"), host("new", **{"x-swarm-edition": 2027})])
         self.assertRegex(self.by_folder(host("old")), "the edit of hostname of .*; the edit of x-swarm-edition")
 
+    def test_edit_of_a_mounted_file_is_protected(self) -> None:
+        site = project(volumes=["./site.conf:/site.conf:ro"])
+        self.passes("editor", [site | {"site.conf": "old"}, site | {"site.conf": "mended"}])
+        self.assertIn("the edit of site.conf", self.by_folder(site | {"site.conf": "old"}))
+        self.assertEqual(self.by_folder(site | {"site.conf": "mended"}), "")
+
+    def test_failed_edit_does_not_block_its_repair(self) -> None:
+        self.by_folder(door("ajar"))
+        breaks = {"VISUAL": "sed -i s/sleep.999/no-such-program/", "TMPDIR": str(self.folder)}
+        self.fails_with("no-such-program", self.swarmctl, "stack", "edit", "--yes", self.name, **breaks)
+        self.assertEqual(self.by_folder(door("ajar")), "")
+
+    def test_removed_stack_keeps_its_values_and_edits(self) -> None:
+        file = project(environment={"PW": "${PW:-admin}", "DOOR": "ajar"})
+        self.passes("folder", [file | {".env": "PW=teapot"}, close_door])
+        self.swarmctl("stack", "rm", self.name)
+        self.assertRegex(self.by_folder(file), "(?s)environment.PW would not get the value.*the edit of")
+
+    def test_line_of_an_env_file_keeps_its_variable(self) -> None:
+        file = project(env_file="web.env") | {"web.env": "URL=db://u:${PW}@db"}
+        self.by_folder(file | {".env": "PW=teapot"})
+        self.assertIn("The .env of the last deployment is missing", self.by_folder(file))
+        passed_on = project("PW=${PW}", env_file=".env")
+        self.assertEqual(self.by_folder(passed_on, PW="teapot"), "")
+        self.assertIn(f"`swarmctl stack env set {self.name} PW=VALUE`", self.by_folder(passed_on))
+
+    def test_env_file_is_left_out_only_for_other_values(self) -> None:
+        self.lay_out("project", variable("${PW}", "PW=test") | {"prod.env": "PW=teapot"})
+        words = ("deploy", "--resolve-image=never", "-c", "compose.yml", self.name)
+        self.run_in(*words, "--env-file=prod.env")
+        self.fails_with("the settings of prod.env would be lost", self.run_in, *words)
+        self.write("project/.env", "PW=teapot")
+        self.run_in(*words)
+
     def test_same_env_file_at_another_path_may_lose_a_line_but_an_example_may_not(self) -> None:
         file = project(environment={"PW": "${PW:-admin}", "LOG": "${LOG:-info}", "SITE": "${SITE}"})
         self.by_folder(file | {".env": "SITE=shop\nPW=teapot\nLOG=debug"}, folder="run-1")

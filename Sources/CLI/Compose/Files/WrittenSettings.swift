@@ -13,6 +13,21 @@ public struct WrittenSetting: Hashable, Sendable {
     public var place: Place
 }
 
+extension WrittenSetting {
+    private static let filePrefix: String = "file "
+
+    /// The content of a file that was written in a browser, and that a service mounts.
+    public init(file name: String, bytes: [UInt8]) {
+        let text = String(decoding: bytes, as: UTF8.self)
+        self.init(path: Self.filePrefix + name, written: text, text: text, place: Place(file: name))
+    }
+
+    /// The name of the file whose content has this path; nil for another setting.
+    public static func fileName(in path: String) -> String? {
+        path.hasPrefix(filePrefix) ? String(path.dropFirst(filePrefix.count)) : nil
+    }
+}
+
 /// Flattens merged files into their ``WrittenSetting``s.
 struct WrittenSettings {
     /// The top-level keys with an effect of their own. Others only hold anchors.
@@ -37,6 +52,11 @@ struct WrittenSettings {
             add(section.value, at: section.key, key: section.key)
         }
         for service in plan.services { addLinesOfEnvFiles(of: service, at: root.place) }
+        guard let kept = loader.kept, kept.notes.isFromBrowser else { return }
+        for path in Field(root: root).payloads.compactMap({ $1["file"]?.element.text }) {
+            let file = WrittenSetting(file: kept.name(of: path), bytes: kept.files[path] ?? [])
+            all[file.path] = file
+        }
     }
 
     private mutating func add(_ element: Element, at path: String, key: String) {

@@ -54,7 +54,8 @@ extension DeploymentReview {
         let running: [Docker.ServiceSpec] = survey.deployed.filter { !$0.isPreDeploy }.map(\.Spec)
         let concerned: [Docker.ServiceSpec] = running.filter { !leftOver.contains($0.Name ?? "") }
         try await reviewFiles(of: survey, concerned, engine)
-        losses += EditedSettings(survey.edits).undone(by: plan, running: running, prunes: policy.prunes)
+        let failed: [String] = survey.deployed.filter(\.isPaused).compactMap(\.Spec.Name)
+        losses += survey.undoneEdits(of: running, spared: leftOver + failed)
         try await reviewData(of: survey, folders, isPreview: isPreview, engine)
         if !leftOver.isEmpty {
             notices.append(
@@ -79,9 +80,7 @@ extension DeploymentReview {
     {
         let plan: StackPlan = survey.plan
         let last = LastDeployment(before: plan, by: survey.policy.way, survey.origin)
-        if let command = plan.command {
-            losses += survey.origin.leftOutFiles(by: command) { FileManager.default.fileExists(atPath: $0) }
-        }
+        losses += survey.origin.leftOutFiles(by: plan) { FileManager.default.fileExists(atPath: $0) }
         let values: [LostValues.Finding] = try await LostValues(plan, running: concerned, since: last, engine).all
         losses += values.filter(\.stops).map(\.loss)
         notices += values.filter { !$0.stops }.map { "deployed although \($0.loss.summary)" }
@@ -140,9 +139,19 @@ extension DeploymentReview {
 }
 
 extension StackSurvey {
-    /// The edits that the plan's files may lack. An editor begins with the edited files.
-    fileprivate var edits: [String: StackOrigin.Edit] {
-        if case .editor = policy.way { [:] } else { origin.edits }
+    /// See ``EditedSettings/undone(by:running:spared:)``. An editor begins with the edited files.
+    fileprivate func undoneEdits(of running: [Docker.ServiceSpec], spared: [String]) -> [DeploymentLoss] {
+        if case .editor = policy.way { return [] }
+        let edits = EditedSettings(origin.edits)
+        var files: StackPlan = plan
+        for name in edits.mountedFiles {
+            guard let root = plan.checkout ?? plan.projectFolder,
+                let bytes = try? Checkout(root).bytes(name, limit: ComposeLoader.fileBytes)
+            else { continue }
+            let file = WrittenSetting(file: name, bytes: bytes)
+            files.settings[file.path] = file
+        }
+        return edits.undone(by: files, running: running, spared: spared)
     }
 }
 

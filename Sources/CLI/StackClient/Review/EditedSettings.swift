@@ -35,21 +35,21 @@ struct EditedSettings {
         return result.filter { $0.value.before != $0.value.after }
     }
 
-    /// Whether the edit is of a service that the files lack, and that stays.
-    static func isLeftAlone(_ edit: StackOrigin.Edit, by plan: StackPlan, prunes: Bool) -> Bool {
-        guard let key = WrittenSetting.inService(edit.path)?.key else { return false }
-        return !prunes && !plan.services.contains { $0.key == key }
-    }
+    /// The names of the edited files that services mount.
+    var mountedFiles: [String] { edits.values.compactMap { WrittenSetting.fileName(in: $0.path) } }
 
     /// The edits that the plan's files lack, unless the running services would not notice.
-    func undone(by plan: StackPlan, running: [Docker.ServiceSpec], prunes: Bool) -> [DeploymentLoss] {
-        if edits.isEmpty || running.isEmpty { return [] }
+    ///
+    /// - Parameter spared: the services that stay as they are, or whose update has failed and may need the former files.
+    func undone(by plan: StackPlan, running: [Docker.ServiceSpec], spared: [String]) -> [DeploymentLoss] {
+        if edits.isEmpty { return [] }
         let settings: [String: WrittenSetting] = Self.byDigest(plan.settings)
         let lacking = edits.filter { key, edit in
             let digests: [String?] = [settings[key]?.written, settings[key]?.text].map {
                 $0.map { KnownInputs.digest($0) }
             }
-            return !digests.contains(edit.after) && !Self.isLeftAlone(edit, by: plan, prunes: prunes)
+            let service: String? = WrittenSetting.inService(edit.path).map { "\(plan.name)_\($0.key)" }
+            return !digests.contains(edit.after) && !spared.contains(service ?? "")
         }
         let subjects = Set(lacking.values.map(\.path)).compactMap { Self.subject(at: $0, in: plan, running) }
         let remedy: String =
@@ -65,6 +65,7 @@ struct EditedSettings {
     /// Names the setting at a path; nil if the deployment does not change it, as it is only spelt in another way.
     private static func subject(at path: String, in plan: StackPlan, _ running: [Docker.ServiceSpec]) -> String? {
         guard let (key, field) = WrittenSetting.inService(path) else {
+            if let name = WrittenSetting.fileName(in: path) { return name }
             // The declaration of a volume or network belongs to a service's setting, which has its own edit.
             return path.hasPrefix("x-") || path.split(separator: ".").count > 2 ? path : nil
         }

@@ -88,8 +88,10 @@ package struct KnownInputs: Hashable, Sendable {
         hadLine(name, otherThan: value) || lists(name + "=", in: .lines) == false && !mayHaveHadLine(name)
     }
 
+    func hadOtherLines(than plan: StackPlan) -> Bool { plan.envLines.contains { hadLine($0.key, otherThan: $0.value) } }
+
     /// Whether `.env` is known to have had this line with another value.
-    func hadLine(_ name: String, otherThan value: String) -> Bool {
+    private func hadLine(_ name: String, otherThan value: String) -> Bool {
         lists(name + "=", in: .lines) == true && lists(Self.word(ofLine: name, value: value), in: .lines) == false
     }
 

@@ -56,7 +56,7 @@ package struct LastDeployment: Sendable {
             let last: FolderDeployment? = origin.folders.first
             let isSame: Bool = last?.folder == plan.command?.folder && last?.envFiles == plan.command?.envFiles
             // A pipeline may check the same file out at another path each time.
-            let isCopy: Bool = plan.envLines.allSatisfy { stored?.hadLine($0.key, otherThan: $0.value) != true }
+            let isCopy: Bool = stored?.hadOtherLines(than: plan) != true
             self.init(.files, inputs: stored, hasDotEnv: plan.hasEnvFile && (isSame || isCopy))
             if !isSame || last?.client != plan.command?.client { lines = nil }
         }
@@ -80,7 +80,7 @@ extension StackOrigin {
     private static let rememberedFolders: Int = 8
 
     /// The facts that the deployment of this plan stores.
-    func after(_ plan: StackPlan, by way: DeploymentWay, prunes: Bool) -> StackOrigin {
+    func after(_ plan: StackPlan, by way: DeploymentWay) -> StackOrigin {
         var next: StackOrigin = self
         if case .editor(let original) = way {
             next.edits = EditedSettings(edits).adding(from: original?.settings, to: plan.settings)
@@ -91,7 +91,7 @@ extension StackOrigin {
             return next
         }
         next.inputs = KnownInputs(of: plan).entries
-        next.edits = edits.filter { EditedSettings.isLeftAlone($0.value, by: plan, prunes: prunes) }
+        next.edits = [:]
         if let own = plan.command {
             next.folders = Array(([own] + folders.filter { $0.folder != own.folder }).prefix(Self.rememberedFolders))
         }
@@ -101,16 +101,19 @@ extension StackOrigin {
     /// The files that the last deployment from this folder had besides its first one, and that this one leaves out.
     ///
     /// - Parameter exists: whether a file is still there.
-    func leftOutFiles(by command: FolderDeployment, exists: (String) -> Bool) -> [DeploymentLoss] {
-        guard let last = folders.first(where: { $0.folder == command.folder }) else { return [] }
+    func leftOutFiles(by plan: StackPlan, exists: (String) -> Bool) -> [DeploymentLoss] {
+        guard let command = plan.command, let last = folders.first(where: { $0.folder == command.folder }) else {
+            return []
+        }
         // A symbolic link gives one folder two paths.
         func names(_ paths: [String], in deployment: FolderDeployment) -> [Substring] {
             let first: String = deployment.files.first ?? ""
             return paths.map { $0.trimmingPrefix(first[...(first.lastIndex(of: "/") ?? first.startIndex)]) }
         }
         let present: [Substring] = names(command.files, in: command)
-        // Other env files replace the former ones on purpose, and `.env` is read anyway.
-        let candidates: [String] = last.files.dropFirst() + (command.envFiles.isEmpty ? last.envFiles : [])
+        // Other env files replace the former ones on purpose. `LostValues` finds the lines that `.env` lacks.
+        let fallsBack: Bool = command.envFiles.isEmpty && KnownInputs(entries: inputs ?? []).hadOtherLines(than: plan)
+        let candidates: [String] = last.files.dropFirst() + (fallsBack ? last.envFiles : [])
         return zip(candidates, names(candidates, in: last)).compactMap { path, name in
             guard name != ".env", !present.contains(name), exists(path) else { return nil }
             return DeploymentLoss(

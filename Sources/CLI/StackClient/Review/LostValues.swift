@@ -28,7 +28,7 @@ struct LostValues {
             }
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
         }
-        let found: [Finding] = ofServices + otherDefaults + cutPayloads + disabledServices
+        let found: [Finding] = ofServices + otherDefaults + cutPayloads + disabledServices + formerValues
         return (found.filter(\.stops) + found.filter { !$0.stops }).filter { seen.insert($0.loss.summary).inserted }
     }
 
@@ -63,7 +63,9 @@ struct LostValues {
     private func wasGiven(_ missing: MissingValue) -> Bool {
         switch missing.cause {
         case .missingFile: last.inputs?.hadFile(missing.file, in: plan) == true
-        case .unset(let name), .unsetInLine(let name), .optional(let name): last.inputs?.mayHaveHadLine(name) == true
+        case .unset(let name), .optional(let name): last.inputs?.mayHaveHadLine(name) == true
+        case .unsetInLine(let name):
+            ([name] + (plan.unsetInLines[missing.place] ?? [])).contains { last.inputs?.mayHaveHadLine($0) == true }
         }
     }
 
@@ -76,7 +78,10 @@ struct LostValues {
         switch missing.cause {
         case .unset(let name): return last.inputs?.wasClear(name) ?? (isClearSetting && last.kind != .files)
         case .unsetInLine:
-            return plan.unsetInLines[missing.place]?.allSatisfy { last.inputs?.wasClear($0) == true } == true
+            // A line such as `NAME=${NAME}` is still there, and has only passed its value on.
+            return plan.unsetInLines[missing.place]?.allSatisfy {
+                last.inputs?.wasClear($0) == true && !plan.clearVariables.contains($0)
+            } == true
         // Git still has the file that a commit deletes, whereas a checkout may never have had it.
         case .missingFile: return last.kind == .commit
         case .optional: return false
@@ -85,20 +90,24 @@ struct LostValues {
 
     private func finding(_ summary: String, by missing: MissingValue, stops: Bool = true) -> Finding {
         let place: String = missing.place.lineDescription
+        func advice(on name: String) -> String {
+            "The variable \(name) has no value (\(place)): store one with `swarmctl stack env set \(plan.name) "
+                + "\(name)=VALUE`, give it in .env"
+        }
         let remedy: String
         switch missing.cause {
+        case .unsetInLine(let name) where plan.unsetInLines[missing.place]?.contains(name) == true:
+            remedy = advice(on: name)
         case _ where lacksDotEnv(missing) && plan.checkout != nil:
             remedy = "The commit lacks the .env of the last one: commit that file, encrypted if it has secrets"
         case _ where lacksDotEnv(missing) && plan.hasEnvFile:
             remedy = "This .env differs from the last deployment's, and lacks a value that it had: add that line"
         case _ where lacksDotEnv(missing):
             remedy = "The .env of the last deployment is missing: bring that file here, or name it with --env-file"
-        case .unset(let name), .optional(let name):
-            remedy =
-                "The variable \(name) has no value (\(place)): store one with `swarmctl stack env set \(plan.name) "
-                + "\(name)=VALUE`, give it in .env"
+        case .unset(let name), .optional(let name): remedy = advice(on: name)
         case .unsetInLine(let name):
-            remedy = "The line of \(name) uses a variable that is not set (\(place)): keep its $ with single quotes"
+            remedy =
+                "The line of \(name) uses a variable that is not set (\(place)): set it, keep a literal $ with single quotes"
         case .missingFile: remedy = "An env file is missing (\(place)): add that file"
         }
         return Finding(loss: DeploymentLoss(summary: summary, remedy: remedy), stops: stops)
@@ -127,6 +136,17 @@ struct LostValues {
                 return nil
             }
             return finding("service \(name) would be removed, as no profile is active", by: missing)
+        }
+    }
+
+    /// The values of a removed stack, whose data may still depend on them. Only the lack of its `.env` is known.
+    private var formerValues: [Finding] {
+        guard running.isEmpty else { return [] }
+        let defaults: [MissingValue] = plan.settings.sorted { $0.key < $1.key }.flatMap { _, setting in
+            setting.defaulted.map { MissingValue(ofDefault: $0, in: setting) }
+        }
+        return (plan.missingValues + defaults).filter(lacksDotEnv).map { missing in
+            finding("\(missing.path) would not get the value that it had before `stack rm`", by: missing)
         }
     }
 

@@ -59,7 +59,7 @@ struct StackSurvey {
         try await plan.checkVolumes(objects, engine)
         if adaptsEntrypoints { try await plan.adaptEntrypoints(engine) }
         origin = try await origins.first?.origin ?? StackOrigin()
-        if plan.kept != nil { plan.origin = origin.after(plan, by: policy.way, prunes: policy.prunes) }
+        if plan.kept != nil { plan.origin = origin.after(plan, by: policy.way) }
         (self.plan, self.policy, self.objects, self.verdict) = (plan, policy, objects, verdict)
     }
 

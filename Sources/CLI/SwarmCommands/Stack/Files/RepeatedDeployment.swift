@@ -130,7 +130,7 @@ struct RepeatedDeployment {
 extension ComposeOptions {
     /// Whether a later command reads the same file at this path, unlike at that of a pipe.
     fileprivate static func isRepeatable(_ path: String) -> Bool {
-        namingFolder(of: path) != nil && FileManager.default.fileExists(atPath: path)
+        path == "/dev/null" || namingFolder(of: path) != nil && FileManager.default.fileExists(atPath: path)
     }
 
     /// The options for a later ``RepeatedDeployment``.
