@@ -296,7 +296,8 @@ class ReviewOfFolders(ReviewCase):
 
     def test_consent_to_a_missing_volume_is_none_to_a_renamed_one(self) -> None:
         def file(*mounts: str) -> Project:
-            return project(volumes=mounts, top={"volumes": {"old": {}, "new": {}, "other": {"external": True}}})
+            volumes = {"old": {}, "new": {}, "other": {"external": True}}
+            return project(top={"volumes": volumes}, volumes=mounts, **{"x-sticky": True})
 
         self.passes("editor", [file("old:/data"), write_data])
         draft = {"name": self.name, "compose": file("new:/data", "other:/other")["compose.yml"]}

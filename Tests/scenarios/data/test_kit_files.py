@@ -10,7 +10,7 @@ from pathlib import Path
 from kit_coverage import writer
 from kit_folders import FolderCase
 
-from harness import PYTHON, past_moment, slow
+from harness import PYTHON, Fault, past_moment, slow
 
 # Each commit rewrites all of 2 MB, so a copy from within one has two values.
 COUNTER = f"""{PYTHON} -IS -c "import sqlite3
@@ -100,7 +100,9 @@ class WriteAheadLogs(FolderCase):
         query(late, "CREATE TABLE rows (value)")
         services = {key: writer("true", f"./{key}.db:/data/app.db") for key in ("early", "late")}
         services["whole"] = writer("true", ".:/data", "./early.db:/data/early.db")
-        self.assertRegex(self.release(services), "shop_early .*/data/app.db is in WAL mode.*bind that folder")
+        with self.assertRaisesRegex(Fault, "early.db is an SQLite database in WAL mode, and shop_early would"):
+            self.release(services)
+        self.assertRegex(self.release(services, "--allow-loss"), "shop_early .*/data/app.db is in WAL mode.*bind that folder")
         self.assertEqual(named(), ["shop_early"])
         query(late, "PRAGMA journal_mode=WAL")
         self.becomes(named, ["shop_early", "shop_late"])

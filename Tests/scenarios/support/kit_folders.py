@@ -17,9 +17,9 @@ class FolderCase(CoverageCase, LossCase):
     def project(self) -> Path:
         return self.folder / "project"
 
-    def release(self, services: dict[str, Any]) -> str:
+    def release(self, services: dict[str, Any], *words: str) -> str:
         file = self.write("project/compose.yml", {"services": services})
-        return self.swarmctl("stack", "deploy", "--resolve-image=never", "-c", file, "shop").output
+        return self.swarmctl("stack", "deploy", "--resolve-image=never", "-c", file, *words, "shop").output
 
     def container(self, name: str, script: str, project: Path, *mounts: str, node: str = "n1") -> None:
         options = [f"--name={name}", f"--label={PROJECT}={project}", *(f"--volume={mount}" for mount in mounts)]

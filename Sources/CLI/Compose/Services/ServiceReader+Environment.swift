@@ -25,9 +25,15 @@ extension ServiceReader {
                 let defaulted: String? = Element.variableNames(in: templates[name]?.last).first {
                     !$0.isEmpty && (outside[$0] ?? known[$0] ?? ($0 == name ? nil : values[$0]) ?? "").isEmpty
                 }
-                missing[name] =
-                    incomplete[name].map { (.unsetInLine(of: name), $0) }
-                    ?? (defaulted ?? (value.isEmpty ? name : nil)).map { (.optional($0), item.place) }
+                let lacking: String? = defaulted ?? (value.isEmpty ? name : nil)
+                if let place = incomplete[name] {
+                    missing[name] = (.unsetInLine(of: name), place)
+                } else if let lacking, let place = outer[lacking] {
+                    // The variable's own line of `.env` lacks a value.
+                    missing[name] = (.unsetInLine(of: lacking), place)
+                } else {
+                    missing[name] = lacking.map { (.optional($0), item.place) }
+                }
             }
             let isDotEnv = isVariableFile(item)
             for (name, value) in found.values {

@@ -217,7 +217,7 @@ extension RemovedPart {
                 continue
             }
             var effect: String = "lose \(list)"
-            if case .service? = subjects.first { effect = "be removed" }
+            if case .service? = subjects.first { effect = list.isEmpty ? "be removed" : "be removed with \(list)" }
             losses.append(loss("service \(service) would \(effect)", by: cause))
         }
         return (losses, notices)

@@ -50,7 +50,7 @@ struct StackDeploy: EngineCommand {
             If you interrupt a deployment with Ctrl-C, nothing is undone, and the command shows how to continue or go back.
 
             EXAMPLES
-              swarmctl stack deploy                               # as the last time from this folder
+              swarmctl stack deploy                               # as the last time
               swarmctl stack deploy -c compose.yml                # named after its folder
               swarmctl stack deploy shop                          # ./compose.yml
               swarmctl stack deploy -c compose.yml -c production.yml --prune shop

@@ -18,7 +18,7 @@ struct StackDiff: EngineCommand {
             EXIT STATUS
               0  nothing would change
               1  the files are invalid, something external is missing, or another error
-              2  something would change, even if the deployment would be refused, or it would stop at a loss
+              2  something would change or be lost, even if it would be refused
 
             `stack deploy --dry-run` exits with 1 if the deployment would be refused or stop.
             """)

@@ -33,10 +33,12 @@ import Testing
         loader.keptPaths = ["/srv/compose.yml"]
         loader.decrypt = { .opened(DecryptedFile(bytes: $0.file.bytes, salt: [1], publicNames: [])) }
         try loader.addEnvironment(beside: "compose.yml")
-        let kept: KeptProject = try #require(try loader.load(files).kept)
+        var kept: KeptProject = try #require(try loader.load(files).kept)
         let plan: StackPlan = try kept.load(stack: "app", stored: StoredVariables(["LEVEL": "debug"])).plan
         let lines: [String] = plan.services[0].spec.task.container.environment
         #expect(lines == ["LEVEL=debug", "PW=former-one", "URL=db://former-one"])
+        // The managers drop a kept value when its variable is stored.
+        kept.values["PW"] = nil
         let error = #expect(throws: ComposeError.self) {
             try kept.load(stack: "app", stored: StoredVariables(["PW": "another"]))
         }

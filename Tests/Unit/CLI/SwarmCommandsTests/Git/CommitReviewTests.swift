@@ -49,19 +49,19 @@ import Testing
         ("environment: {A: '${PW}'}", true), ("environment: ['A=$PW']", true), ("environment: [PW]", true),
         ("environment: {A: 'db://u:${PW}@h'}", true), ("command: 'serve --password ${PW}'", true),
         ("healthcheck: {test: 'ping -a ${PW}'}", true), ("labels: ['key=${PW}']", true), ("user: '${PW}'", true),
-        ("volumes: ['/srv/${PW}/db:/db']", true), ("environment: {A: '${PW:-}'}", false),
-        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", false),
-        ("command: 'a --pw=${PW:-changeme} b'", false), ("x-pre-deploy: [a, '${PW:-changeme}']", false),
+        ("volumes: ['/srv/${PW}/db:/db']", true), ("environment: {A: '${PW:-}'}", true),
+        ("environment: {A: '${PW:-changeme}'}", true), ("env_file: [{path: .env, required: false}]", false),
+        ("command: 'a --pw=${PW:-changeme} b'", true), ("x-pre-deploy: [a, '${PW:-changeme}']", true),
         ("x-pre-deploy: {command: a, environment: {A: 'u:${PW}'}}", true), ("x-pre-deploy: 'a ${PW}'", true),
     ])
-    func aMissingVariableHoldsATakeoverAndLaterOnlyIfRequiredAndEncrypted(settings: String, isRequired: Bool) throws {
+    func aMissingVariableHoldsATakeoverAndLaterOnlyIfEncrypted(settings: String, isNamed: Bool) throws {
         let (old, new) = (try plan(settings, [".env": "PW=hunter2"]), try plan(settings))
         let found = losses(old, new, isTakeover: true)
         #expect(found.count == 1 && !found.failure.message.contains("hunter2"))
         #expect(losses(old, new, isTakeover: false).isEmpty)
         var encrypted = old
         encrypted.clearVariables = []
-        #expect(losses(encrypted, new, isTakeover: false).isEmpty != isRequired)
+        #expect(losses(encrypted, new, isTakeover: false).isEmpty != isNamed)
         #expect(losses(new, new, isTakeover: true).isEmpty && losses(new, old, isTakeover: false).isEmpty)
     }
 
