@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Any
 
 from relative_folders import FolderCase, stack
+from ways import PageCase
 
 from harness import eventually, releases, slow
 from harness.forge import Repository
@@ -54,21 +55,8 @@ class PathCase(FolderCase):
         self.assertEqual(self.inside("echo 17 >/data/new; ls /data; cat /old/*"), "new\n15")
 
 
-class FolderVolumes(PathCase):
+class FolderVolumes(PathCase, PageCase):
     at_once = 5
-
-    @cached_property
-    def origin(self) -> str:
-        address = f"127.0.0.1:{self.port}"
-        on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
-        server = self.spawn([*on_node, self.lab.swarmctl, "dashboard", "--listen", address], text=True)
-        self.on("n1", "curl", "-sS", "--noproxy", "*", "-c", self.folder / "jar", server.stdout.readline().strip())
-        return f"http://{address}"
-
-    def ask(self, path: str, wish: dict[str, Any] | None = None) -> str:
-        body = ("--data-binary", json.dumps(wish)) if wish else ()
-        session = ("-b", self.folder / "jar", "-H", f"Origin: {self.origin}")
-        return self.on("n1", "curl", "-sS", "--noproxy", "*", *session, *body, f"{self.origin}/{path}").text
 
     def draft(self, file: dict[str, Any], **more: object) -> dict[str, Any]:
         """What the page sends for a new stack, or else for an edit."""

@@ -12,7 +12,25 @@ from harness.forge import Repository
 Project = dict[str, str]
 
 
-class WayCase(LabCase):
+class PageCase(LabCase):
+    """Starts a dashboard for the test."""
+
+    @cached_property
+    def origin(self) -> str:
+        address = f"127.0.0.1:{self.port}"
+        on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
+        server = self.spawn([*on_node, self.lab.swarmctl, "dashboard", "--listen", address], text=True)
+        self.on("n1", "curl", "-sS", "--noproxy", "*", "-c", self.folder / "jar", server.stdout.readline().strip())
+        return f"http://{address}"
+
+    def ask(self, path: str, wish: dict[str, Any] | None = None) -> str:
+        """Sends a request of the dashboard's page."""
+        body = ("--data-binary", json.dumps(wish)) if wish else ()
+        session = ("-b", self.folder / "jar", "-H", f"Origin: {self.origin}")
+        return self.on("n1", "curl", "-sS", "--noproxy", "*", *session, *body, f"{self.origin}/{path}").text
+
+
+class WayCase(PageCase):
     """Each way returns the text of its stop, or "" once the project is deployed. With `agrees`, it takes the way on."""
 
     managers, workers = 1, 0
@@ -52,20 +70,6 @@ class WayCase(LabCase):
         self.lay_out(f"catalogue/blueprints/{self.name}", files)
         words = ("app", "install", self.name, "--resolve-image=never", "--yes", "--allow-host-access")
         return self.command_way(*words, agrees=agrees, SWARM_CATALOGUE=str(self.folder / "catalogue"))
-
-    @cached_property
-    def origin(self) -> str:
-        address = f"127.0.0.1:{self.port}"
-        on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
-        server = self.spawn([*on_node, self.lab.swarmctl, "dashboard", "--listen", address], text=True)
-        self.on("n1", "curl", "-sS", "--noproxy", "*", "-c", self.folder / "jar", server.stdout.readline().strip())
-        return f"http://{address}"
-
-    def ask(self, path: str, wish: dict[str, Any] | None = None) -> str:
-        """Sends a request of the dashboard's page."""
-        body = ("--data-binary", json.dumps(wish)) if wish else ()
-        session = ("-b", self.folder / "jar", "-H", f"Origin: {self.origin}")
-        return self.on("n1", "curl", "-sS", "--noproxy", "*", *session, *body, f"{self.origin}/{path}").text
 
     def specs(self) -> dict[str, Any]:
         label = f"com.docker.stack.namespace={self.name}"

@@ -7,8 +7,6 @@ import Glibc
 package import SwarmClient
 
 extension DataFolders {
-    /// The number of paths in one request, whose URL must stay short.
-    private static let pathsAtOnce = 32
     /// The start of a file that tells text from binary data, as in git.
     private static let sampleBytes = 8000
     /// The size of an empty directory on ext4. Other file systems may keep a small file in as much.
@@ -56,13 +54,10 @@ extension DataFolders {
         if !plan.isFromKeptFiles || running.isEmpty, needsPairs(for: plan) {
             try await addKeptPairs(ofStack: plan.name, engine)
         }
-        let paths = openPaths(in: plan)
-        for start in stride(from: 0, to: paths.count, by: Self.pathsAtOnce) {
-            let part = try DockerJSON.text(Array(paths[start...].prefix(Self.pathsAtOnce)))
-            let answers = try await engine.get(route, [stack, ("paths", part)], as: Docker.StackFolders.self).Paths
-            for answer in answers where answer.Unanswered.isEmpty && answer.Nodes == answer.Empty {
-                if answer.Nodes.isEmpty { absent.insert(answer.Path) } else { empty.insert(answer.Path) }
-            }
+        let answers: [Docker.StackFolders.Presence] = try await engine.presence(
+            of: openPaths(in: plan), forStack: plan.name)
+        for answer in answers where answer.Unanswered.isEmpty && answer.Nodes == answer.Empty {
+            if answer.Nodes.isEmpty { absent.insert(answer.Path) } else { empty.insert(answer.Path) }
         }
     }
 
