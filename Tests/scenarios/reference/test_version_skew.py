@@ -48,6 +48,9 @@ REMOVALS = [("stack rm shop", ""), ("service rm web", "")]
 CORRECTED = {
     # With the old default, a tag that was pushed again kept its old digest, unlike with Docker's client.
     "swarmctl stack deploy --resolve-image: without it, it was changed",
+    # With that default, a change of one service gave the database beside it a newer image, without a backup.
+    "swarmctl stack deploy --resolve-image: without it, it was always",
+    "swarmctl stack diff --resolve-image: without it, it was always",
     # A new source still follows main. One that exists keeps its branch, where it used to deploy main unasked.
     "swarmctl git follow --branch: without it, it was main",
 }
