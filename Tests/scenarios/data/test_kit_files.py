@@ -102,7 +102,8 @@ class WriteAheadLogs(FolderCase):
         services["whole"] = writer("true", ".:/data", "./early.db:/data/early.db")
         with self.assertRaisesRegex(Fault, "early.db is an SQLite database in WAL mode, and shop_early would"):
             self.release(services)
-        self.assertRegex(self.release(services, "--allow-loss"), "shop_early .*/data/app.db is in WAL mode.*bind that folder")
+        said = self.release(services, "--allow-loss")
+        self.assertRegex(said, "shop_early .*/data/app.db is in WAL mode.*bind that folder")
         self.assertEqual(named(), ["shop_early"])
         query(late, "PRAGMA journal_mode=WAL")
         self.becomes(named, ["shop_early", "shop_late"])
