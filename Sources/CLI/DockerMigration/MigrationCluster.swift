@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import Primitives
 import StackClient
 import SwarmCommands
 
@@ -155,8 +156,11 @@ extension Docker.Volume {
 extension Docker.Image {
     /// With containerd's store, Docker's IDs are digests of manifests, which differ from the IDs here.
     func hasSameFiles(as other: Docker.Image) -> Bool {
-        Id == other.Id || RootFS.Layers == other.RootFS.Layers && Created.prefix(19) == other.Created.prefix(19)
+        Id == other.Id || RootFS.Layers == other.RootFS.Layers && createdSecond == other.createdSecond
     }
+
+    /// Docker states the time in its machine's zone. An image without a date has none or year 1 there, and 1970 here.
+    private var createdSecond: Int64 { (Timestamp(rfc3339: Created) ?? .zero).nanoseconds / 1_000_000_000 }
 
     /// Builds of one Dockerfile may differ only in their settings.
     func isAlike(_ other: Docker.Image) -> Bool {

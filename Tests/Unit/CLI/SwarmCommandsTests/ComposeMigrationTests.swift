@@ -268,6 +268,19 @@ private func decoded<Value: Decodable>(_ text: String) throws -> Value { try Doc
                 == String(repeating: "b", count: 64))
     }
 
+    @Test(arguments: [
+        ("2027-01-09T13:00:00.5+01:00", "2027-01-09T12:00:00Z", true), ("", "1970-01-01T00:00:00Z", true),
+        ("0001-01-01T00:00:00Z", "1970-01-01T00:00:00Z", true),
+        ("2027-01-09T12:00:00+01:00", "2027-01-09T12:00:00Z", false),
+    ])
+    func anImageIsRecognizedByItsMoment(ofDocker: String, here: String, isSame: Bool) throws {
+        var (original, copy) = (try ComposeMachine.image("a"), try ComposeMachine.image("a"))
+        original.Id = "sha256:manifest"
+        original.Created = ofDocker
+        copy.Created = here
+        #expect(copy.hasSameFiles(as: original) == isSame)
+    }
+
     @Test func theSourceHasEveryFileForTheNextDeployment() throws {
         var container = try ComposeMachine.container()
         container.Config.Labels?[ComposeLabels.folder] = "/srv/my shop"
