@@ -1,3 +1,5 @@
+import ClusterModel
+import Compose
 import DockerSchema
 import SourceSchema
 package import SwarmClient
@@ -16,19 +18,15 @@ package struct StackRemoval {
     }
 
     package func run() async throws {
-        var removed: [String: String] = [:]
         var found: Set<String> = []
+        var services: [Docker.Service] = []
         for name in names {
             try await cancelDeployments(of: name)
-            let services = try await engine.services(ofStack: name)
-            for service in services.sorted(by: { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }) {
-                try await engine.send("DELETE", ["services", service.ID])
-                say("Removing service \(service.Spec.Name ?? service.ID)")
-                removed[service.ID] = service.Spec.Name ?? ""
-                found.insert(name)
-            }
+            let own: [Docker.Service] = try await engine.services(ofStack: name)
+            services += own.sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
+            if !own.isEmpty { found.insert(name) }
         }
-        if !wait.detach { try await waitForTasks(of: removed) }
+        try await remove(services)
         for name in names {
             // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
             // services, so delete that explicitly.
@@ -49,6 +47,45 @@ package struct StackRemoval {
                     "WARNING: the next commit deploys stack \(name) again: `swarmctl git unfollow \(name)`")
             }
         }
+    }
+
+    /// Removes each service after the tasks of its dependants have stopped, so that they can still save their work. With
+    /// `--detach`, and once a wait has failed, the rest go at once.
+    private func remove(_ services: [Docker.Service]) async throws {
+        let start: ContinuousClock.Instant = .now
+        var failure: CommandFailure?
+        for round in wait.detach ? [services] : Self.rounds(of: services) {
+            var removed: [String: String] = [:]
+            for service in round {
+                try await engine.send("DELETE", ["services", service.ID])
+                say("Removing service \(service.Spec.Name ?? service.ID)")
+                removed[service.ID] = service.Spec.Name ?? ""
+            }
+            guard !wait.detach, failure == nil else { continue }
+            do { try await waitForTasks(of: removed, since: start) } catch let error as CommandFailure
+                where error.status == .timedOut
+            {
+                failure = error
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    /// Groups the services so that each comes before those in its `depends_on`.
+    private static func rounds(of services: [Docker.Service]) -> [[Docker.Service]] {
+        var rounds: [[Docker.Service]] = []
+        var rest: [Docker.Service] = services
+        while !rest.isEmpty {
+            let needed: [String] = rest.flatMap { service -> [String] in
+                let stack: String = service.Spec.Labels?[StackLabels.namespace] ?? ""
+                return ServiceSpec(routesOf: service.Spec).dependencyKeys.map { "\(stack)_\($0)" }
+            }
+            let free: [Docker.Service] = rest.filter { !needed.contains($0.Spec.Name ?? "") }
+            // Labels that were set by hand can form a cycle.
+            rounds.append(free.isEmpty ? rest : free)
+            rest = free.isEmpty ? [] : rest.filter { needed.contains($0.Spec.Name ?? "") }
+        }
+        return rounds
     }
 
     private func say(_ text: String) {
@@ -112,14 +149,13 @@ package struct StackRemoval {
     }
 
     /// - Parameter services: the names by ID.
-    private func waitForTasks(of services: [String: String]) async throws {
+    private func waitForTasks(of services: [String: String], since start: ContinuousClock.Instant) async throws {
         // The API has no filter for the ID of a removed service, but its tasks' names begin with its own.
         let prefix = services.values.reduce(services.values.first ?? "") {
             String(zip($0, $1).prefix(while: ==).map(\.0))
         }
         let filters = try EngineClient.filters([("name", prefix)])
         let clock = ContinuousClock()
-        let start = clock.now
         let limit = wait.limit
         var printer = ProgressPrinter(isQuiet: wait.quiet, to: engine.output)
         var hasWarned = false

@@ -48,6 +48,13 @@ class StopCase(LabCase):
 class StackStop(StopCase):
     budget_seconds = 55
 
+    def test_removal_has_the_same_order(self) -> None:
+        services = {"db": self.server("db"), "web": self.server("web", "db"), "proxy": self.server("proxy", "web")}
+        self.deploy({"services": services})
+        self.order()
+        self.stack("rm")
+        self.assertEqual(self.order(), ["-proxy", "-web", "-db"])
+
     def test_order_and_data_last_through_a_reboot(self) -> None:
         web = self.server("web", "db", ports=[f"{self.port}:80"], **{"x-pre-deploy": "sh -c 'echo hook >>/log/order'"})
         web["depends_on"]["migrate"] = {"condition": "service_completed_successfully"}

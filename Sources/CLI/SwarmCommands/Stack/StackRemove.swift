@@ -7,7 +7,7 @@ struct StackRemove: EngineCommand {
         commandName: "rm", abstract: "Remove stacks",
         discussion: """
             Cancels running deployments, removes the services, networks, secrets and configs, and waits until all tasks \
-            have stopped. Volumes and stored variables are kept.
+            have stopped. Unless you add --detach, services stop before those in their depends_on. Volumes and stored variables are kept.
 
             EXAMPLES
               swarmctl stack rm shop
