@@ -251,5 +251,5 @@ class LostValues(CommitCase):
         commit = self.sync(services, {"README": "words"})
         self.assertIn("would get its default", self.hold())
         self.swarmctl("stack", "approve", self.name, commit)
-        self.assert_deployed(commit)
+        self.swarmctl("stack", "wait", self.name)
         self.assertIn("would get its default", self.source()["Deployed"]["Warnings"][0])

@@ -25,8 +25,8 @@ struct EditedBinds {
 
     private static let timeout: Duration = .seconds(5)
     private static let nodesAtOnce: Int = 16
-    /// The user may not look into the container, or it has ended.
-    private static let finalStatuses: Set<Int?> = [403, 404, 409]
+    /// The user may not look into the container, it has ended, or its daemon keeps no hashes.
+    private static let finalStatuses: Set<Int?> = [403, 404, 409, 501]
 
     /// The files' paths on the nodes, by the name of their service.
     private var paths: [String: Set<String>] = [:]
