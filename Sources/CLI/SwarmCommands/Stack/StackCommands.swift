@@ -32,7 +32,8 @@ struct StackDeploy: EngineCommand {
             The stack's name is the argument, else that of the one stack which this folder has deployed, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
             file's folder. The folder's name is refused for a stack that was last deployed from another folder or client.
 
-            Deploying the same files again only updates services whose image tag, such as web:latest, now means another image.
+            Deploying the same files again only updates services whose image tag, such as web:latest, now means another image, \
+            or whose bound file has been edited. A known database keeps its image until `stack update`.
 
             Services wait for those in `depends_on`. Images with a `build` section are built on this manager if they do not \
             exist, and pushed to the registry in their name.
