@@ -62,7 +62,7 @@ final class RepositoryRun {
             id: NodeID(using: &chance.random),
             spec: NodeSpec(role: number == 1 ? .manager : .worker, availability: .active),
             description: NodeDescription(
-                hostname: "n\(number)", resources: Resources(), engineVersion: EngineVersion.current.description,
+                hostname: "n\(number)", resources: Resources(), engineVersion: EngineVersion.simulated.description,
                 volumes: []),
             status: NodeStatus(state: .ready))
     }

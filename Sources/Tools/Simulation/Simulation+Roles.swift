@@ -58,7 +58,7 @@ extension Simulation {
         Node(
             id: id, spec: NodeSpec(role: member == nil ? .worker : .manager, availability: .drain),
             description: NodeDescription(
-                hostname: "", resources: Resources(), engineVersion: EngineVersion.current.description),
+                hostname: "", resources: Resources(), engineVersion: EngineVersion.simulated.description),
             status: NodeStatus(state: .down), manager: member.map(status))
     }
 

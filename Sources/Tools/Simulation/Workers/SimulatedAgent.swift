@@ -59,7 +59,7 @@ final class SimulatedAgent {
         self.world = world
         description = NodeDescription(
             hostname: name, resources: Resources(nanoCPUs: 64_000_000_000, memoryBytes: 64 << 30),
-            engineVersion: EngineVersion.current.description, volumes: [])
+            engineVersion: EngineVersion.simulated.description, volumes: [])
         let error = world.options.agentClockErrorSeconds * 1_000_000
         clockOffset = error == 0 ? 0 : world.chance.pick(-error...error)
         world.facts.clockOffsets[id] = clockOffset
