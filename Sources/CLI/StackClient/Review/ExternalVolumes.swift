@@ -7,7 +7,7 @@ import SwarmClient
 struct ExternalVolumes {
     /// The declarations, by name.
     private var missing: [String: Place]
-    /// Those that the stack runs with already, or that a backup has.
+    /// The missing volumes that the stack runs with already, or that a backup has.
     private var explained: Set<String> = []
 
     init(missingIn survey: StackSurvey, _ engine: EngineClient) async throws {
