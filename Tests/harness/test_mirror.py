@@ -8,7 +8,9 @@ import unittest
 from pathlib import Path
 
 COMPILER = """#!/bin/bash
-cd "$(dirname "$0")/../.." && mkdir -p .build/release && mkdir .build/busy || exit 9
+cd "$(dirname "$0")/../.." && mkdir -p .build/release || exit 9
+for crash in .build/crash-*; do [ ! -e "$crash" ] || { rm "$crash"; ulimit -c 0; kill -SEGV $$; }; done
+mkdir .build/busy || exit 9
 trap 'rmdir .build/busy' EXIT
 [ ! -e .build/damage ] || { echo "error: unable to attach DB: file is not a database"; exit 1; }
 ! grep -q wrong Sources/* || { echo "$PWD/Sources/a:1:1: error: wrong"; exit 1; }
@@ -86,6 +88,14 @@ class MirrorTests(unittest.TestCase):
     def test_damage_compiles_again(self) -> None:
         (self.first / ".build/mirror/.build/damage").touch()
         self.assertIn("Compiling", self.build(self.first))
+
+    def test_a_crash_of_swiftpm_is_retried_twice(self) -> None:
+        second = self.checkout("second", a="2")
+        for crashes, status in (("abc", 1), ("ab", 0)):
+            for name in crashes:
+                (self.first / f".build/mirror/.build/crash-{name}").touch()
+            self.assertEqual(self.build(second, status).count("SwiftPM has crashed"), 2)
+        self.assertEqual(self.program(second), "2")
 
     def test_an_ended_build_records_its_objects(self) -> None:
         slow = self.checkout("slow", a="1", slow="")

@@ -27,6 +27,9 @@ DAMAGE = {
     r"database disk image is malformed|file is not a database": ".build",
     r"malformed (or corrupted|compiled module)|\.o: (file is empty|not an object or archive)": ".build",
 }
+# SwiftPM itself sometimes crashes in libdispatch, whatever it builds. A compiler's crash is an error, with the status 1.
+CRASH_STATUSES = {128 + number for number in (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGABRT)}
+CRASH_RETRIES = 2
 
 
 def say(text: str) -> None:
@@ -135,6 +138,10 @@ class Mirror:
 
     def build(self, options: list[str]) -> None:
         status, damaged = self.compile(options)
+        for _ in range(CRASH_RETRIES):
+            if status in CRASH_STATUSES:
+                say("SwiftPM has crashed: building again")
+                status, damaged = self.compile(options)
         if status and self.has_changed_dependency():
             damaged.add(".build")
         if status and damaged:

@@ -54,4 +54,6 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    status = main()
+    # As in a shell, the end by a signal is 128 plus its number.
+    sys.exit(128 - status if status < 0 else status)
