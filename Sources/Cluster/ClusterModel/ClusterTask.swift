@@ -323,7 +323,17 @@ public struct ContainerStatus: Hashable, Sendable {
     public var exposedPort: UInt16 = 0
     public var findings: TaskFindings = []
     /// The addresses at which the program has admitted a visitor, such as `shop.example.com/`.
-    public var admittedAddresses: [String] = []
+    public var admittedAddresses: [String] {
+        get { rare?.value.admittedAddresses ?? [] }
+        set { rare = RareLists.boxed(admittedAddresses: newValue, writtenBinds: writtenBinds) }
+    }
+    /// The targets of the binds to which the container has written, sorted. Those of a network file system are omitted.
+    public var writtenBinds: [String] {
+        get { rare?.value.writtenBinds ?? [] }
+        set { rare = RareLists.boxed(admittedAddresses: admittedAddresses, writtenBinds: newValue) }
+    }
+    /// Boxed, because most tasks have neither list.
+    private var rare: Shared<RareLists>?
     /// The TCP ports at which clients reach the program, sorted. Updated while the task serves or awaits its first check.
     public var listeningPorts: [UInt16] = []
     /// The start time, set if the status timestamp is that of a later readiness change. Written by managers. As the
@@ -338,6 +348,16 @@ public struct ContainerStatus: Hashable, Sendable {
         self.exitCode = exitCode
         self.health = health
         self.isReady = isReady
+    }
+}
+
+private struct RareLists: Hashable, Sendable {
+    let admittedAddresses: [String]
+    let writtenBinds: [String]
+
+    static func boxed(admittedAddresses: [String], writtenBinds: [String]) -> Shared<RareLists>? {
+        if admittedAddresses.isEmpty, writtenBinds.isEmpty { return nil }
+        return Shared(RareLists(admittedAddresses: admittedAddresses, writtenBinds: writtenBinds))
     }
 }
 
@@ -357,6 +377,8 @@ extension ContainerStatus: StructMessage {
         try coder.field(9, "findings", &findings.rawValue)
         try coder.list(10, "admitted_addresses", &admittedAddresses)
         coder.uses(.finding, if: hasFindings)
+        try coder.list(11, "written_binds", &writtenBinds)
+        coder.uses(.folderWrite, if: !writtenBinds.isEmpty)
     }
 }
 
@@ -364,6 +386,8 @@ extension TaskStatus {
     /// When the task entered its state, for display. ``timestamp`` differs: it also changes when a running task starts
     /// or stops serving.
     public var stateSince: Timestamp { (state == .running ? container?.runningSince : nil) ?? timestamp }
+
+    public var writtenBinds: [String] { container?.writtenBinds ?? [] }
 }
 
 /// A task's address and aliases in a network.

@@ -137,6 +137,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case dashboardDoor
     /// `Cluster.unheardRemovals`.
     case unheardRemoval
+    /// ``ContainerStatus/writtenBinds`` and ``BoundFolder/hasWrites``.
+    case folderWrite
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -152,6 +154,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .folderWrite: EngineVersion(0, 10, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
         case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
         case .personalLogin, .dashboardDoor, .unheardRemoval: EngineVersion(0, 9, 0)
@@ -182,7 +185,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         if since < EngineVersion(0, 6, 0) { return 5 }
         if since < EngineVersion(0, 7, 0) { return 6 }
         if since < EngineVersion(0, 8, 0) { return 7 }
-        return since < EngineVersion(0, 9, 0) ? 8 : 9
+        if since < EngineVersion(0, 9, 0) { return 8 }
+        return since < EngineVersion(0, 10, 0) ? 9 : 10
     }
 
     /// The format of the newest feature. A state in this format already allows every feature.
@@ -254,6 +258,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .deployment: "the record of a deployment"
         case .recoveryKit: "a recovery kit"
         case .folderSwitch: "the record of a move to another node's folder"
+        case .folderWrite: "the record of a write to a bind"
         case .kitScope: "the choice of folders for a recovery kit"
         case .imageUpdate: "the check or automatic update of images"
         case .imageProbation: "the probation of an updated image"
@@ -331,13 +336,14 @@ extension MessageCoder {
 }
 
 extension Transaction {
-    /// Whether the transaction holds only task status reports without a cause, a quote, ports or findings. Any new
-    /// feature in them was already introduced by the tasks.
+    /// Whether the transaction holds only task status reports without a cause, a quote, ports, findings or writes.
+    /// Any new feature in them was already introduced by the tasks.
     private var isOfReports: Bool {
         changes.allSatisfy { change in
             guard case .observeTask(_, let status) = change else { return false }
             return status.statedCause == nil && status.quotedBytes == 0
                 && status.container?.listeningPorts.isEmpty != false && status.container?.hasFindings != true
+                && status.writtenBinds.isEmpty
         }
     }
 

@@ -280,6 +280,7 @@ public struct RandomObjects: Sendable {
                 container.listeningPorts = $0.list { $0.number() }
                 container.findings.rawValue = $0.number()
                 container.admittedAddresses = $0.list { $0.text() }
+                container.writtenBinds = $0.list { $0.text() }
                 return container
             }, isServing: Bool.random(using: &random))
     }

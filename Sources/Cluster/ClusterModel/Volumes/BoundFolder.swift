@@ -31,6 +31,8 @@ public struct BoundFolder: Hashable, Sendable {
     public var cameFrom = ""
     /// The service has gone on with the same path on other nodes, so this copy is outdated.
     public var isSuperseded = false
+    /// A node has reported a write of the service to this folder, or to the one of which it is a copy.
+    public var hasWrites: Bool = false
 
     public init() {}
 
@@ -56,6 +58,8 @@ extension BoundFolder: StructMessage {
         try coder.field(12, "is_superseded", &isSuperseded)
         coder.uses(.boundFolder, if: true)
         coder.uses(.folderSwitch, if: !cameFrom.isEmpty || isSuperseded)
+        try coder.field(13, "has_writes", &hasWrites)
+        coder.uses(.folderWrite, if: hasWrites)
     }
 }
 

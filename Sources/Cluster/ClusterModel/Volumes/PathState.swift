@@ -29,6 +29,8 @@ public struct PathState: Hashable, Sendable {
     public var inventory: FolderInventory?
     /// Whether the path is an ``SQLiteFile`` in WAL mode.
     public var usesWriteAheadLog: Bool = false
+    /// Whether the path is a regular file. Nodes before 0.10.0 do not state it.
+    public var isFile: Bool = false
 
     public static let inventoryPrefix = "inventory:"
     /// Files that only make git keep their folder.
@@ -55,6 +57,7 @@ extension PathState: StructMessage {
         try coder.field(7, "local_id", &localID)
         try coder.field(8, "inventory", &inventory)
         try coder.field(9, "uses_write_ahead_log", &usesWriteAheadLog)
+        try coder.field(10, "is_file", &isFile)
     }
 }
 

@@ -114,6 +114,18 @@ extension Docker {
             self.Volumes = Volumes
         }
     }
+
+    /// A service that a drain would stop, because no other node can take its tasks.
+    public struct DrainStop: Codable, Hashable, Sendable {
+        public var ServiceID: String
+        /// Why, and how the service can go on.
+        public var Reason: String
+
+        public init(ServiceID: String, Reason: String) {
+            self.ServiceID = ServiceID
+            self.Reason = Reason
+        }
+    }
 }
 
 extension Docker.TaskStatus {

@@ -8,9 +8,9 @@ import Testing
     @Test func aNewerFormatIsRefusedNamingBothVersions() {
         var made = RandomObjects(seed: 1)
         var transaction = made.transaction().encoded()
-        transaction[0] = 10
+        transaction[0] = 11
         let error = #expect(throws: MessageError.self) { try Transaction(encoded: transaction) }
-        #expect(error?.description.contains("format version 10 is newer than 9") == true)
+        #expect(error?.description.contains("format version 11 is newer than 10") == true)
 
         var object = made.object().encoded()
         object[0] = 200

@@ -83,8 +83,8 @@ import Testing
 
     @Test func aNewerFormatIsRefusedNamingBothVersions() throws {
         var decoder = SnapshotDecoder()
-        let error = #expect(throws: MessageError.self) { try decoder.append(snapshot(of: [], format: 10)) }
-        #expect(error?.description.contains("format version 10 is newer than 9") == true)
+        let error = #expect(throws: MessageError.self) { try decoder.append(snapshot(of: [], format: 11)) }
+        #expect(error?.description.contains("format version 11 is newer than 10") == true)
     }
 
     /// A version that would drop part of the snapshot must reject it.
