@@ -8,6 +8,7 @@ import SwarmClient
 enum DashboardEditor: Hashable {
     case outline(Text), addDomain(Text, Domain)
     case stop(stack: String), start(stack: String)
+    case stopLosses(stack: String)
     case addresses
 
     /// A compose file in the editor.
@@ -34,6 +35,7 @@ enum DashboardEditor: Hashable {
         switch (method, words, text, domain, query["name"]) {
         case ("POST", ["outline"], let text?, _, _): self = .outline(text)
         case ("POST", ["domain"], let text?, let domain?, _): self = .addDomain(text, domain)
+        case ("GET", ["stop"], _, _, let stack?): self = .stopLosses(stack: stack)
         case ("POST", ["stop"], _, _, let stack?): self = .stop(stack: stack)
         case ("POST", ["start"], _, _, let stack?): self = .start(stack: stack)
         case ("GET", ["addresses"], _, _, _): self = .addresses
@@ -66,6 +68,8 @@ enum DashboardEditor: Hashable {
             case .addDomain(let text, let domain):
                 let edit = try text.file.addingRoute(to: domain.service, host: domain.host, port: domain.port)
                 return try .json(Edit(compose: edit.text, line: edit.line))
+            case .stopLosses(let stack):
+                return try .json([StopLosses.rule] + (try await StopLosses(ofStack: stack, engine).sentences))
             case .stop(let stack): try await engine.stop(stack: stack)
             case .start(let stack): try await engine.start(stack: stack)
             case .addresses: return try .json(try await engine.unlessMissing { try await engine.addresses() } ?? [:])

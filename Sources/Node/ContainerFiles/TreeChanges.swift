@@ -56,7 +56,7 @@ struct TreeChanges {
             } else if before == nil, status.st_size == 0, RuntimeMountPoints.contains(inner) {
                 contents.hasPlaces = true
             } else {
-                add(before == nil ? .added : .modified, inner)
+                add(before == nil ? .added : .modified, inner, bytes: Self.writtenBytes(status, over: before))
                 if before == nil { contents.hasOtherNames = true }
             }
         }
@@ -94,8 +94,16 @@ struct TreeChanges {
         }
     }
 
-    private mutating func add(_ kind: ContainerFileChange.Kind, _ path: [UInt8]) {
-        found.append(ContainerFileChange(kind, String(decoding: path, as: UTF8.self)))
+    private mutating func add(_ kind: ContainerFileChange.Kind, _ path: [UInt8], bytes: Int64 = 0) {
+        found.append(ContainerFileChange(kind, String(decoding: path, as: UTF8.self), writtenBytes: bytes))
+    }
+
+    /// `chown` and `chmod` copy an image's file up, but leave its size and time.
+    private static func writtenBytes(_ status: stat, over before: stat?) -> Int64 {
+        if let before, before.st_size == status.st_size, Duration(before.st_mtim) == Duration(status.st_mtim) {
+            return 0
+        }
+        return status.st_mode & S_IFMT == S_IFREG ? Int64(status.st_size) : 0
     }
 
     private static func differ(_ a: stat, _ b: stat, withTime: Bool) -> Bool {

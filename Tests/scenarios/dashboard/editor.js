@@ -90,6 +90,7 @@ const stories = {
     await deployDraft("configs./www/index.html");
     await press(stack);
     await press("Stop");
+    await see(".cost", "Files outside of volumes and bound folders end");
     await confirmWith("Stop", `swarmctl stack stop ${stack}`);
     await see(".banner", "This stack is stopped.");
     await shoot("stopped");

@@ -38,8 +38,11 @@ enum ContainerFileRoute: SubjectRoute {
             return Reply.archive(archive, to: exchange, try Self.headers(status))
         case .write(let name): return try await Self.write(exchange, to: name, files)
         case .changes(let name):
+            let hasSizes: Bool = exchange.query.flag("size")
             return try Reply.json(
-                try await files.changes(in: name).map { Docker.FileChange(Path: $0.path, Kind: $0.kind.rawValue) })
+                try await files.changes(in: name).map {
+                    Docker.FileChange(Path: $0.path, Kind: $0.kind.rawValue, Size: hasSizes ? $0.writtenBytes : nil)
+                })
         case .changedBinds(let name): return try Reply.json(try await files.changedBinds(of: name))
         case .export(let name): return Reply.archive(try await files.export(name), to: exchange)
         case .commit: return try await Self.commit(exchange, files, api.remote)

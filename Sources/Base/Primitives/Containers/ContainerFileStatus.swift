@@ -29,9 +29,12 @@ public struct ContainerFileChange: Hashable, Sendable {
 
     public var path: String
     public var kind: Kind
+    /// The size of a regular file with new content; otherwise 0.
+    public var writtenBytes: Int64
 
-    public init(_ kind: Kind, _ path: String) {
+    public init(_ kind: Kind, _ path: String, writtenBytes: Int64 = 0) {
         self.path = path
         self.kind = kind
+        self.writtenBytes = writtenBytes
     }
 }

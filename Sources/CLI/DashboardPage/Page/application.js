@@ -61,7 +61,10 @@ function tabList(name, tabs) {
 const stopStack = name => act({
   title: `Stop stack ${name}`, verb: "Stop", path: address("editor/stop", {name}), isHarmful: true,
   same: () => command("stack", "stop", name),
-  cost: () => "All its tasks stop, and its services and data stay. It stays stopped until you start or deploy it.",
+  asksCost: async () => [
+    "All its tasks stop, and its services and volumes stay. It stays stopped until you start or deploy it.",
+    (await read(address("editor/stop", {name}))).join("\n"),
+  ].join("\n\n"),
 });
 
 const startStack = name => act({

@@ -29,6 +29,8 @@ struct ComposePlan {
     private(set) var notes: [String] = []
     private(set) var obstacles: [String] = []
     private(set) var compose: ComposeRecord
+    /// By container name.
+    let ownFiles: [String: OwnFiles]
 
     private let sides: SpecTranslation
     private let sizes: [String: Int64]
@@ -39,7 +41,11 @@ struct ComposePlan {
     /// - Parameters:
     ///   - blank: a record without projects.
     ///   - sizes: the bytes in Docker's volumes, by name.
-    init(_ projects: [ComposeProject], _ blank: ComposeRecord, _ sides: SpecTranslation, sizes: [String: Int64]) {
+    init(
+        _ projects: [ComposeProject], _ blank: ComposeRecord, _ sides: SpecTranslation, sizes: [String: Int64],
+        ownFiles: [String: OwnFiles] = [:]
+    ) {
+        self.ownFiles = ownFiles
         (compose, self.sides, self.sizes) = (blank, sides, sizes)
         record = MigrationRecord(swarm: "compose", stacks: projects.map(\.name).sorted(), compose: blank)
         obstacles = sides.docker.ties(of: Set(record.stacks)).map { "\($0): name both" }
@@ -52,6 +58,7 @@ struct ComposePlan {
         }
         addNetworks()
         checkOtherContainers()
+        checkOwnFiles()
         record.compose = compose
         var seen: Set<String> = []
         (obstacles, notes) = (obstacles.filter { seen.insert($0).inserted }, notes.filter { seen.insert($0).inserted })
@@ -161,6 +168,20 @@ struct ComposePlan {
         }
         if container.State.Status != "running" {
             obstacles.append("\(subject) is \(container.State.Status): let it run, or stop it")
+        }
+    }
+
+    private mutating func checkOwnFiles() {
+        for (name, files) in ownFiles.sorted(by: { $0.key < $1.key }) where files.bytes > OwnFiles.lossBytes {
+            let fact: String =
+                "container \(name) has \(files.summary), outside of volumes, and its task would start without them"
+            if compose.acceptsDifferences {
+                notes.append(fact)
+            } else {
+                obstacles.append(
+                    "\(fact). To keep them, stop it, copy them out with `docker cp -a`, mount the copy, and run "
+                        + "`docker compose up -d`. To leave them behind, add --force")
+            }
         }
     }
 

@@ -41,6 +41,8 @@ extension ComposePlan {
             return "\(source.name) in \(source.folder)" + (keys.isEmpty ? "" : ": " + keys.joined(separator: ", "))
         }
         let binds = Set(stacks.flatMap(\.services).flatMap(\.spec.task.container.mounts).compactMap(\.dataPath))
+        let left: [String] = ownFiles.filter { $0.value.bytes > OwnFiles.noticeBytes }
+            .map { "\($0.value.summary) of container \($0.key)" }.sorted()
         let sections: [(title: String, lines: [String])] = [
             (projects.count == 1 ? "Project" : "Projects, which move together", projects),
             ("Copied while the containers run", compose.isOwnDaemon ? [] : images.map { "image \($0.name)" }),
@@ -49,7 +51,7 @@ extension ComposePlan {
                 record.copies.map { "volume \($0.name)" + ($0.bytes.map { " (\(Humanize.size($0)))" } ?? "") }
             ),
             ("Used in place", binds.sorted()),
-            ("Not copied", ["files that containers have written outside of volumes and binds"]),
+            ("Not copied", ["files that containers have written outside of volumes and binds"] + left),
             ("Downtime", stacks.isEmpty ? [] : [downtime]),
             ("Differences", notes + jobs), ("Obstacles", obstacles),
             ("To take it over", obstacles.isEmpty ? ["swarmctl migrate compose --take-over \(names)"] : []),

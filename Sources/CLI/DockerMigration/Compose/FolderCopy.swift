@@ -12,9 +12,8 @@ struct FolderCopy {
 
     /// - Returns: nil unless this process is root, and sees both folders with the owners that containers see.
     init?(_ volume: String, at engine: EngineClient, to name: String, at other: EngineClient) async throws {
-        for daemon in [engine, other] {
-            let options = try await daemon.get(["info"], as: Docker.Info.self).SecurityOptions
-            if options.contains("name=userns") || options.contains("name=rootless") { return nil }
+        for daemon in [engine, other] where try await daemon.get(["info"], as: Docker.Info.self).shiftsOwners {
+            return nil
         }
         source = try await engine.get(["volumes", volume], as: Docker.Volume.self).Mountpoint
         target = try await other.get(["volumes", name], as: Docker.Volume.self).Mountpoint

@@ -42,7 +42,11 @@ struct MigrateCompose: EngineCommand {
     var composeFile: [String] = []
     @Option(help: ArgumentHelp("The same for a file with variables; repeatable", valueName: "file"))
     var envFile: [String] = []
-    @Flag(help: "Accept that the files differ from the containers; with --back, that the containers lack later changes")
+    @Flag(
+        help: """
+            Accept that the files differ from the containers, and that files outside of volumes stay behind; with --back, \
+            that the containers lack later changes
+            """)
     var force = false
     @Option(
         help: ArgumentHelp(
@@ -228,8 +232,12 @@ struct MigrateCompose: EngineCommand {
         var sides = source.sides
         sides.here = try await source.migration.here.read(images: Set(images))
         let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: source.isOwnDaemon, acceptsDifferences: force)
+        let served: Set<String> = Set(read.flatMap { (try? $0.plan.get().services) ?? [] }.map(\.spec.name))
+        let ownFiles: [String: OwnFiles] = try await source.migration.ownFiles(
+            of: sides.docker.projectContainers.filter { served.contains($0.serviceName) })
         let plan = ComposePlan(
-            read, blank, sides, sizes: try await source.migration.volumeSizes(on: source.migration.docker))
+            read, blank, sides, sizes: try await source.migration.volumeSizes(on: source.migration.docker),
+            ownFiles: ownFiles)
         let obstacles = try await source.migration.obstacles(to: plan, sides)
         return (plan, obstacles)
     }

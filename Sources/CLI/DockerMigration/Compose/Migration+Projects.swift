@@ -40,6 +40,24 @@ extension Migration {
         return sizes
     }
 
+    /// Measures the files outside of the containers' mounts, by container name.
+    func ownFiles(of containers: [Docker.Container]) async throws -> [String: OwnFiles] {
+        var files: [String: OwnFiles] = [:]
+        for container in containers {
+            do {
+                files[container.name] = try await docker.manager.ownFiles(of: container.Id)
+            } catch var failure as CommandFailure where failure.httpStatus != nil {
+                // The plan needs no container that is gone, and a stopped one may have lost its image.
+                if acceptsLosses || failure.httpStatus == 404 || !container.State.Running { continue }
+                failure.message =
+                    "cannot measure the files of container \(container.name) outside of volumes: \(failure.message)\n"
+                    + "Try again, or add --force to leave them behind"
+                throw failure
+            }
+        }
+        return files
+    }
+
     /// Returns an obstacle if a side's disk is too full for copies of this size.
     func lackOfRoom(for bytes: Int64, on side: MigrationSide) async throws -> [String] {
         let folder = try await side.manager.get(["info"], as: Docker.Info.self).DockerRootDir
@@ -57,6 +75,13 @@ extension Migration {
     /// Returns the plan's obstacles, with those that only the managers and the disk know.
     func obstacles(to plan: ComposePlan, _ sides: SpecTranslation) async throws -> [String] {
         var obstacles = plan.obstacles + (try await lackOfRoom(for: plan.copiedBytes, on: here))
+        let containers: [Docker.Container] = sides.docker.projectContainers.filter {
+            plan.compose.services[$0.serviceName] != nil
+        }
+        if !plan.compose.isOwnDaemon, let machine = sides.docker.machines[plan.compose.node] {
+            obstacles +=
+                try await ShiftedOwners(containers, try await docker.manager.get(["info"]))?.obstacles(machine) ?? []
+        }
         var muted = here.manager
         muted.output = CommandOutput { _ in }
         for files in plan.stacks where sides.here.objects.services(of: files.name).isEmpty {

@@ -1,9 +1,7 @@
-import AsyncHTTPClient
 import ClusterModel
 import Compose
 import DockerSchema
 import Glibc
-import NIOHTTP1
 import Primitives
 import SwarmClient
 
@@ -80,10 +78,7 @@ struct PlacedFolders {
     /// - Returns: nil if the task's node does not tell.
     private static func modification(of path: String, in task: Docker.Task, _ engine: EngineClient) async -> Timestamp?
     {
-        guard let answer = try? await engine.answer("HEAD", ["containers", task.ID, "archive"], [("path", path)]),
-            let bytes = answer.headers.first(name: "X-Docker-Container-Path-Stat").flatMap(DockerJSON.bytes(base64:)),
-            let status = try? DockerJSON.decode(Docker.PathStatus.self, answer: bytes)
-        else { return nil }
+        guard let status = try? await engine.status(of: path, in: task.ID) else { return nil }
         return Timestamp(rfc3339: status.mtime)
     }
 }

@@ -4,24 +4,33 @@ import SwarmClient
 
 struct StackStop: WaitingCommand {
     static let configuration = CommandConfiguration(
-        commandName: "stop", abstract: "Stop a stack's tasks, and keep its services and data",
+        commandName: "stop", abstract: "Stop a stack's tasks, and keep its services and volumes",
         discussion: """
             Services stop before those in their `depends_on`. The stack stays stopped, also through reboots, until \
             `stack start` or `stack deploy`.
+
+            Files outside of volumes and bound folders end with their tasks. The command names their folders, and at a \
+            terminal asks first if a task has more than 10 MB.
 
             EXAMPLE: swarmctl stack stop shop
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
+    @Flag(name: .shortAndLong, help: "Do not ask about files outside of volumes") var yes: Bool = false
     @OptionGroup var stack: StackArgument
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
+        let losses: StopLosses = try await StopLosses(ofStack: name, engine)
+        if !losses.sentences.isEmpty { Console.warning(([StopLosses.rule] + losses.sentences).joined(separator: "\n")) }
+        if losses.areLarge, !yes, LocalTerminal.isInput, try !Console.confirms("Stop anyway? [y/N] ") {
+            throw Declined()
+        }
         try await engine.stop(stack: name)
         if wait.detach { return Console.line(name) }
         try await engine.awaitStop(ofStack: name, try wait.value())
-        if !wait.quiet { Console.line("Stack \(name) is stopped.") }
+        if !wait.quiet { Console.line("Stack \(name) is stopped. Its volumes stay, and its tasks will start afresh.") }
     }
 }
 

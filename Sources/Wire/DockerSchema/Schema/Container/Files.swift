@@ -25,10 +25,13 @@ extension Docker {
         public var Path: String
         /// 0: changed, 1: added, 2: deleted.
         public var Kind: Int
+        /// Not in Docker's API, and only with `size=1`: the bytes of a regular file with new content; otherwise 0.
+        public var Size: Int64?
 
-        public init(Path: String, Kind: Int) {
+        public init(Path: String, Kind: Int, Size: Int64? = nil) {
             self.Path = Path
             self.Kind = Kind
+            self.Size = Size
         }
     }
 

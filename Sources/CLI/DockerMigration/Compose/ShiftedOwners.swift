@@ -1,0 +1,74 @@
+import DockerSchema
+import FoundationEssentials
+import LinuxSystem
+import StackClient
+import SwarmClient
+
+/// Finds the folders whose owners `userns-remap` or rootless Docker has shifted. A stack uses them in place, and would
+/// see other owners. Volumes are copied through the daemon, which translates theirs.
+struct ShiftedOwners {
+    /// The IDs above those of ordinary users, for a container whose map cannot be read.
+    private static let subordinateIDs: Range<UInt64> = 65_536..<UInt64(UInt32.max)
+
+    /// The machine's IDs that stand for others in the containers.
+    private let users: [Range<UInt64>]
+    private let groups: [Range<UInt64>]
+    private let containers: [Docker.Container]
+
+    /// - Returns: nil if the daemon shifts no owners.
+    init?(_ all: [Docker.Container], _ info: Docker.Info) {
+        guard info.shiftsOwners else { return nil }
+        let isRootless: Bool = info.SecurityOptions.contains("name=rootless")
+        containers = all.filter { isRootless || $0.HostConfig.UsernsMode != "host" }
+        let process: String? = containers.lazy.compactMap(\.visibleProcess).first
+        func ranges(in file: String) -> [Range<UInt64>] {
+            let map: String? = process.flatMap { try? String(contentsOfFile: "\($0)/\(file)", encoding: .utf8) }
+            return map.map(Self.shiftedRanges) ?? [Self.subordinateIDs]
+        }
+        users = ranges(in: "uid_map")
+        groups = ranges(in: "gid_map")
+    }
+
+    /// Leaves out the single ID of the user who runs a rootless daemon. That is root in the container, and root can use
+    /// such files in a stack too.
+    static func shiftedRanges(ofMap map: String) -> [Range<UInt64>] {
+        map.split(separator: "\n").compactMap { line in
+            let numbers: [UInt64] = line.split(separator: " ").compactMap { UInt64($0) }
+            guard numbers.count == 3, numbers[0] != numbers[1], numbers[0] > 0 || numbers[2] > 1 else { return nil }
+            return numbers[1]..<numbers[1] + numbers[2]
+        }
+    }
+
+    /// - Parameter machine: has the containers' volumes.
+    func obstacles(_ machine: MigrationCluster.Machine) async throws -> [String] {
+        var paths: Set<String> = []
+        for mount in containers.flatMap(\.Mounts) {
+            if mount.mountType == "bind" { paths.insert(mount.Source) }
+            guard let volume = machine.volume(mount.Name ?? ""), !volume.isOwnFolder else { continue }
+            paths.insert(volume.Options?["device"].flatMap { $0.hasPrefix("/") ? $0 : nil } ?? mount.Source)
+        }
+        var obstacles: [String] = []
+        for path in paths.sorted() where try await hasShiftedFile(path) {
+            obstacles.append(
+                "\(path) has owners that Docker's user namespace has shifted, so a stack could not use it. Copy it into a "
+                    + "named volume with `cp -a`, mount that instead, and run `docker compose up -d` first")
+        }
+        return obstacles
+    }
+
+    private func hasShiftedFile(_ path: String) async throws -> Bool {
+        func conditions(_ option: String, _ ranges: [Range<UInt64>]) -> [[String]] {
+            ranges.map { ["!", option, "-\($0.lowerBound)", option, "-\($0.upperBound)"] }
+        }
+        let any: [String] = Array((conditions("-uid", users) + conditions("-gid", groups)).joined(separator: ["-o"]))
+        guard !any.isEmpty else { return false }
+        // Sockets, such as Docker's own, are created anew.
+        let command: [String] =
+            ["find", "-H", path, "-xdev", "!", "-type", "s", "("] + any + [")", "-printf", "shifted", "-quit"]
+        return try await OwnThread.run("owners") { try Tool.capture(command).output }.hasSuffix("shifted")
+    }
+}
+
+extension Docker.Info {
+    var shiftsOwners: Bool { SecurityOptions.contains("name=userns") || SecurityOptions.contains("name=rootless") }
+}
