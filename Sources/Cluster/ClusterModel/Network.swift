@@ -10,6 +10,8 @@ public struct Network: Hashable, Sendable {
     /// The user has removed the network: it is hidden and its name is free. Its remaining tasks can still communicate
     /// while they stop, and the allocation is released only after the last one has exited.
     public var isRemoved: Bool
+    /// The addresses that a new leader avoids. Nodes are not sent this list.
+    public var knownAddresses: [KnownAddresses] = []
 
     public init(
         id: NetworkID, meta: Meta = Meta(), spec: NetworkSpec, allocation: NetworkAllocation? = nil,
@@ -39,6 +41,8 @@ extension Network: StructMessage {
         try coder.field(3, "spec", &spec)
         try coder.field(4, "allocation", &allocation)
         try coder.field(5, "is_removed", &isRemoved)
+        try coder.list(6, "known_addresses", &knownAddresses)
+        coder.uses(.knownAddress, if: !knownAddresses.isEmpty)
     }
 }
 

@@ -29,6 +29,8 @@ public struct Service: Hashable, Sendable {
     public var rivals: [ServiceID] = []
     /// The services that this one may have been meant to replace, and whose volumes it writes to all the same; sorted.
     public var joinedWriters: [ServiceID] = []
+    /// Whether replicas with ``ServiceSpec/commonVolumes`` have run on several nodes, so that they stay free to spread.
+    public var isSpread: Bool = false
     /// Set for jobs only.
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
@@ -94,6 +96,8 @@ extension Service: StructMessage {
         try coder.list(180, "sent_form", &sentForm)
         try coder.field(181, "was_last_update_unchanged", &wasLastUpdateUnchanged)
         try coder.list(190, "joined_writers", &joinedWriters)
+        try coder.field(200, "is_spread", &isSpread)
+        coder.uses(.spreadService, if: isSpread)
         coder.uses(.joinedWriter, if: !joinedWriters.isEmpty)
         coder.uses(.sentForm, if: !sentForm.isEmpty || wasLastUpdateUnchanged)
         coder.uses(.slotAddress, if: !slotAddresses.isEmpty)

@@ -139,6 +139,10 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case unheardRemoval
     /// ``ContainerStatus/writtenBinds`` and ``BoundFolder/hasWrites``.
     case folderWrite
+    /// ``Network/knownAddresses``.
+    case knownAddress
+    /// ``Service/isSpread``.
+    case spreadService
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -156,6 +160,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             EngineVersion(0, 5, 0)
         case .folderWrite: EngineVersion(0, 10, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
+        case .knownAddress, .spreadService: EngineVersion(0, 10, 0)
         case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
         case .personalLogin, .dashboardDoor, .unheardRemoval: EngineVersion(0, 9, 0)
         case .fileReading: EngineVersion(0, 8, 0)
@@ -258,6 +263,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .deployment: "the record of a deployment"
         case .recoveryKit: "a recovery kit"
         case .folderSwitch: "the record of a move to another node's folder"
+        case .knownAddress: "the record of the addresses that nodes know"
+        case .spreadService: "the record of replicas that run on several nodes"
         case .folderWrite: "the record of a write to a bind"
         case .kitScope: "the choice of folders for a recovery kit"
         case .imageUpdate: "the check or automatic update of images"

@@ -43,6 +43,20 @@ extension ServiceSpec {
         task.container.mounts.contains { $0.folderName.map(Mount.isOfSlot) ?? false } && localVolumeTie == .preferred
     }
 
+    /// The mounts of named local volumes in which all replicas expect the same files, and so need one node. Empty if the
+    /// spec asks for several nodes, or if its replicas are members or database servers, which must not share files.
+    public var commonVolumes: [Mount] {
+        let named = task.container.mounts.filter { $0.folderName != nil }
+        guard !named.isEmpty, case .replicated = mode, labels[SlotHomes.label] != "false",
+            labels[Rebalance.label] == nil || hasDefaultRebalance,
+            task.placement.maxReplicasPerNode == 0, task.placement.spread.isEmpty,
+            task.predefinedNetwork != .host, !ports.contains(where: { $0.mode == .host }),
+            memberGroup == nil, !task.container.runsDatabaseServer,
+            !named.compactMap(\.folderName).contains(where: Mount.isOfSlot)
+        else { return [] }
+        return named.filter { $0.folderName.map(Mount.isCommon) == true }
+    }
+
     /// Whether the next task of a slot inherits its predecessor's anonymous volumes on the same node.
     public var handsOnVolumes: Bool {
         switch mode {
@@ -58,6 +72,11 @@ extension Mount {
     public static func isOfSlot(_ name: String) -> Bool {
         name.contains("{{") && name.contains(".Task.Slot")
             && ![".Task.ID", ".Task.Name", ".Node."].contains { name.contains($0) }
+    }
+
+    /// Whether a volume's name is the same for all tasks of a service, on all nodes.
+    static func isCommon(_ name: String) -> Bool {
+        !name.contains("{{") || !name.contains(".Task.") && !name.contains(".Node.")
     }
 
     /// The name of a named volume that is a local directory; nil for other mounts.

@@ -127,6 +127,7 @@ import Testing
         Checked("DataLoss", DataLoss.self), Checked("BoundFolder", BoundFolder.self),
         Checked("PathInquiry", PathInquiry.self), Checked("PathState", PathState.self),
         Checked("FolderInventory", FolderInventory.self),
+        Checked("KnownAddresses", KnownAddresses.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
