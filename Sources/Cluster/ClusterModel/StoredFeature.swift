@@ -139,6 +139,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case unheardRemoval
     /// ``ContainerStatus/writtenBinds`` and ``BoundFolder/hasWrites``.
     case folderWrite
+    /// ``KitScope/savesAbsoluteBinds`` and ``SurveyedContainer/isRemovedAtEnd``.
+    case absoluteBinds
     /// ``Network/knownAddresses``.
     case knownAddress
     /// ``Service/isSpread``.
@@ -159,6 +161,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .folderWrite: EngineVersion(0, 10, 0)
+        case .absoluteBinds: EngineVersion(0, 10, 0)
         case .imageProbation: EngineVersion(0, 9, 0)
         case .knownAddress, .spreadService: EngineVersion(0, 10, 0)
         case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
@@ -267,6 +270,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .spreadService: "the record of replicas that run on several nodes"
         case .folderWrite: "the record of a write to a bind"
         case .kitScope: "the choice of folders for a recovery kit"
+        case .absoluteBinds: "a recovery kit that saves binds with absolute paths"
         case .imageUpdate: "the check or automatic update of images"
         case .imageProbation: "the probation of an updated image"
         case .messageChannel: "a receiver of notifications by mail or Telegram"

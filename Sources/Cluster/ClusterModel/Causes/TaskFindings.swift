@@ -14,8 +14,10 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     public static let refusedFork = TaskFindings(rawValue: 16)
     /// The port of a route without TLS has answered a TLS handshake. The route may have been corrected since.
     public static let speaksTLS = TaskFindings(rawValue: 32)
-    /// It has failed more health checks at its start than they allow, and was spared because it may convert its data.
+    /// It has failed more health checks at its start than they allow, and was spared because it may prepare its data.
     public static let lateStart = TaskFindings(rawValue: 64)
+    /// It has writable data, and was killed in its service's first start, before it had listened.
+    public static let killedSetUp = TaskFindings(rawValue: 128)
 
     public static let refusals: TaskFindings = [.refusedHost, .redirectLoop, .speaksTLS]
     public static let limits: TaskFindings = [.memoryKill, .refusedFork]
@@ -24,7 +26,7 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     private static let faults: [(finding: TaskFindings, name: String)] = [
         (.refusedHost, "refused-host"), (.redirectLoop, "redirect-loop"), (.memoryKill, "memory-kill"),
         (.refusedFork, "refused-fork"), (.lostVisitors, "lost-visitors"), (.speaksTLS, "speaks-tls"),
-        (.lateStart, "late-start"),
+        (.lateStart, "late-start"), (.killedSetUp, "killed-set-up"),
     ]
 
     public init(names: [String]) { self.init(Self.faults.filter { names.contains($0.name) }.map { $0.finding }) }
@@ -41,8 +43,13 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
             let value = seconds.map { ": \($0 / 30 + 1)m" } ?? ""
             texts.append(
                 "its start \(seconds.map { "took \($0) s," } ?? "takes") longer than its health check allows. It has up to "
-                    + "ten minutes to convert its data. If it always starts slowly, set `start_period\(value)` in its healthcheck"
+                    + "ten minutes to set up or convert its data. If it always starts slowly, set `start_period\(value)` in its healthcheck"
             )
+        }
+        if contains(.killedSetUp) {
+            texts.append(
+                "it was killed in its first start, before it listened, so its data may be incomplete. If that data is "
+                    + "new, remove the service and its volumes, and deploy again")
         }
         if contains(.refusedHost) {
             let whom = contains(.lostVisitors) ? "a host name that the previous version served" : "visitors"

@@ -9,6 +9,8 @@ public struct KitScope: Hashable, Sendable {
 
     /// Whether databases' folders and relative binds need no yes. False for a kit of version 0.7.0.
     public var isAutomatic = false
+    /// Whether writable binds with absolute paths need no yes either. False for a kit from before version 0.10.0.
+    public var savesAbsoluteBinds: Bool = false
     /// The sorted paths and volume names of `kit include` and `kit exclude`.
     public var included: [String] = []
     public var excluded: [String] = []
@@ -28,6 +30,8 @@ extension KitScope: StructMessage {
         try coder.list(2, "included", &included)
         try coder.list(3, "excluded", &excluded)
         try coder.list(4, "surveys", &surveys)
+        try coder.field(5, "saves_absolute_binds", &savesAbsoluteBinds)
+        coder.uses(.absoluteBinds, if: savesAbsoluteBinds)
     }
 }
 
@@ -110,6 +114,8 @@ public struct SurveyedContainer: Hashable, Sendable {
     public var readOnly: [String] = []
     /// The paths in ``written`` that have a known database's files.
     public var databases: [String] = []
+    /// It runs with `--rm`. The leader stores that only with ``KitScope/savesAbsoluteBinds``.
+    public var isRemovedAtEnd: Bool = false
 
     public init() {}
 }
@@ -123,6 +129,8 @@ extension SurveyedContainer: StructMessage {
         try coder.list(3, "written", &written)
         try coder.list(4, "read_only", &readOnly)
         try coder.list(5, "databases", &databases)
+        try coder.field(6, "is_removed_at_end", &isRemovedAtEnd)
+        coder.uses(.absoluteBinds, if: isRemovedAtEnd)
     }
 }
 
