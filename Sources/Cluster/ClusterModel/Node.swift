@@ -123,6 +123,9 @@ public struct NodeDescription: Hashable, Sendable {
     public var volumes: [NodeVolume]?
     /// The volumes of tasks that users have most recently removed on the node, and so given up.
     public var removedVolumes: [VolumeIdentity] = []
+    /// The reported volumes with ``VolumeData/expiresAt``, sorted by name. The leader keeps them apart from ``volumes``,
+    /// so that only a user's choice makes one a task's data.
+    public var oldCopies: [NodeVolume] = []
     /// When this description was restored from a backup of the cluster; nil once the node has reported again.
     public var restoredAt: Timestamp?
     /// Nil if the node has not reported them, or the leader has not stored them.
@@ -179,6 +182,8 @@ extension NodeDescription: StructMessage {
         try coder.list(24, "removed_volumes", &removedVolumes)
         try coder.list(25, "conditions", &conditions)
         coder.uses(.nodeCondition, if: !conditions.isEmpty)
+        try coder.list(26, "old_copies", &oldCopies)
+        coder.uses(.oldCopy, if: !oldCopies.isEmpty)
         try coder.field(60, "restored_at", &restoredAt)
         coder.uses(.volumeIdentity, if: restoredAt != nil)
         try coder.field(61, "routes", &routes)

@@ -73,6 +73,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     case ingressProtection = "swarm.protection.ingress"
     case asideOf = "swarm.volume.aside-of"
     case copy = "swarm.volume.copy"
+    case expires = "swarm.volume.expires"
     case slot = "swarm.volume.slot"
     case target = "swarm.volume.target"
     case confinedFolder = "swarm.folder.confined"
@@ -139,6 +140,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .ingressProtection: Row([.cluster], .boolean, .daemon)
         case .asideOf: Row([.volume], .name, .daemon)
         case .copy: Row([.volume], .word, .daemon)
+        case .expires: Row([.volume], .text, .daemon)
         case .slot: Row([.volume], .text, .daemon)
         case .target: Row([.volume], .text, .daemon)
         case .confinedFolder: Row([.backup], .text, .daemon)

@@ -139,6 +139,10 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case unheardRemoval
     /// ``ContainerStatus/writtenBinds`` and ``BoundFolder/hasWrites``.
     case folderWrite
+    /// ``NodeDescription/oldCopies`` and ``VolumeData/expiresAt``.
+    case oldCopy
+    /// ``VolumeTransfer/mayLackWrites`` and ``DataLoss/dataTime``.
+    case takeoverLoss
     /// ``KitScope/savesAbsoluteBinds`` and ``SurveyedContainer/isRemovedAtEnd``.
     case absoluteBinds
     /// ``Network/knownAddresses``.
@@ -166,6 +170,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .knownAddress, .spreadService: EngineVersion(0, 10, 0)
         case .startStep, .kitDump, .joinedWriter, .stackStop, .keptFile: EngineVersion(0, 9, 0)
         case .personalLogin, .dashboardDoor, .unheardRemoval: EngineVersion(0, 9, 0)
+        case .oldCopy, .takeoverLoss: EngineVersion(0, 10, 0)
         case .fileReading: EngineVersion(0, 8, 0)
         case .shortfall: EngineVersion(0, 8, 0)
         case .folderSwitch: EngineVersion(0, 9, 0)
@@ -268,6 +273,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .folderSwitch: "the record of a move to another node's folder"
         case .knownAddress: "the record of the addresses that nodes know"
         case .spreadService: "the record of replicas that run on several nodes"
+        case .oldCopy: "an old copy of a volume"
+        case .takeoverLoss: "the record of a takeover without the last writes"
         case .folderWrite: "the record of a write to a bind"
         case .kitScope: "the choice of folders for a recovery kit"
         case .absoluteBinds: "a recovery kit that saves binds with absolute paths"

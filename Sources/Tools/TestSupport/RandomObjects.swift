@@ -62,6 +62,7 @@ public struct RandomObjects: Sendable {
             bytesPerSecond: number(), isOfDrain: flag(), fault: text(), dataTime: maybe { $0.timestamp() })
         transfer.sender = maybe { $0.senderStatus() }
         transfer.keepsCopy = flag()
+        transfer.mayLackWrites = transfer.isOfDrain
         transfer.statedCause = maybe { Cause(name: $0.text(), subject: $0.text()) }
         transfer.quotedBytes = flag() ? 0 : 300
         transfer.keptAs = maybe { $0.volumeCopy() }
@@ -170,6 +171,7 @@ public struct RandomObjects: Sendable {
                 DiskUser(task: TaskID(value: peer.value), name: "\(peer)", bytes: 1, inodes: 2, isLive: true)
             }
         }
+        description.oldCopies = description.volumes?.reversed() ?? []
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }
         description.routes = maybe { $0.nodeRoutes() }
@@ -187,6 +189,7 @@ public struct RandomObjects: Sendable {
         var data = VolumeData(
             identity: volumeIdentity(), origin: pick(), isWritten: flag(), target: text(), asideOf: text())
         data.isBeingFilled = flag()
+        data.expiresAt = maybe { $0.timestamp() }
         return data
     }
 

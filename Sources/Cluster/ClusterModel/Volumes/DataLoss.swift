@@ -9,6 +9,8 @@ public struct DataLoss: Hashable, Sendable {
     public var time: Timestamp
     /// Whether ``volume`` is the target of a bind.
     public var isFolder = false
+    /// Set if a standby copy has taken over: the moment that its data shows.
+    public var dataTime: Timestamp?
 
     public init(slot: UInt64, volume: String, hostname: String, time: Timestamp) {
         (self.slot, self.volume, self.hostname, self.time) = (slot, volume, hostname, time)
@@ -25,6 +27,8 @@ extension DataLoss: StructMessage {
         try coder.field(4, "time", &time)
         try coder.field(5, "is_folder", &isFolder)
         coder.uses(.boundFolder, if: isFolder)
+        try coder.field(6, "data_time", &dataTime)
+        coder.uses(.takeoverLoss, if: dataTime != nil)
         coder.uses(.storedVolume, if: true)
     }
 }

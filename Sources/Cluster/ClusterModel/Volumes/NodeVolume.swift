@@ -108,3 +108,11 @@ extension String {
         return String(decoding: utf8.prefix(bytes - 3), as: UTF8.self) + "…"
     }
 }
+
+extension NodeDescription {
+    /// Stores the node's report of its volumes, with the old copies apart from the others.
+    public mutating func setVolumes(_ reported: [NodeVolume]?) {
+        volumes = reported?.filter { $0.data?.expiresAt == nil }
+        oldCopies = reported?.filter { $0.data?.expiresAt != nil } ?? []
+    }
+}

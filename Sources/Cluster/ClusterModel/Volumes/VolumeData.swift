@@ -22,6 +22,8 @@ public struct VolumeData: Hashable, Sendable {
     public var asideOf: String
     /// A user's volume that a plain container has mounted, or whose files have not come to rest.
     public var isBeingFilled = false
+    /// Set for an old copy: an aside volume that a transfer no longer needs. Its node deletes it from this time on.
+    public var expiresAt: Timestamp?
 
     public init(
         identity: VolumeIdentity, origin: Origin = .task, isWritten: Bool = false, target: String = "",
@@ -46,5 +48,7 @@ extension VolumeData: StructMessage {
         try coder.field(5, "aside_of", &asideOf)
         try coder.field(20, "is_being_filled", &isBeingFilled)
         coder.uses(.refreshCount, if: isBeingFilled)
+        try coder.field(21, "expires_at", &expiresAt)
+        coder.uses(.oldCopy, if: expiresAt != nil)
     }
 }

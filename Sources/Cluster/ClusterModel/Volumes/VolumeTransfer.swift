@@ -11,7 +11,7 @@ public typealias TransferID = Identifier<TransferTag>
 ///     standby ───────┴─────────────────────> takenOver
 ///
 /// The volumes belong to the source until the managers store `switched` or `takenOver`, and to the target from then on.
-/// A node deletes complete data only when the phase tells it to.
+/// A node lets complete data expire only when the phase tells it to.
 public struct VolumeTransfer: Hashable, Sendable {
     public enum Phase: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
         /// The source refreshes the target's copy at every `interval`.
@@ -23,11 +23,11 @@ public struct VolumeTransfer: Hashable, Sendable {
         case switching = 2
         /// The target uses its copy as the volumes. The source keeps its own locked.
         case switched = 3
-        /// The tasks have run on the target: the source deletes its volumes.
+        /// The tasks have run on the target: the source turns its volumes into old copies, which expire.
         case finished = 4
         /// The target uses its copy, which may lack the last writes. The source keeps its volumes under other names.
         case takenOver = 5
-        /// The target deletes its copy unless `keepsCopy` is set, and the source unlocks its volumes.
+        /// The target's copy becomes an old copy unless `keepsCopy` is set. The source unlocks its volumes.
         case cancelled = 6
 
         /// Whether the source sends data.
@@ -84,6 +84,8 @@ public struct VolumeTransfer: Hashable, Sendable {
     /// If finished: the source turns its volumes into this copy instead of deleting them. If taken over: it does
     /// so with those that have not changed since the last refresh of ``sender``'s run.
     public var keptAs: VolumeCopy?
+    /// If taken over: the leader has decided so unasked, and the source may have written after ``dataTime``.
+    public var mayLackWrites: Bool = false
 
     public init(
         id: TransferID, volumes: [String], source: NodeID, target: NodeID, phase: Phase, since: Timestamp,
@@ -128,6 +130,8 @@ extension VolumeTransfer: StructMessage {
         try coder.field(22, "kept_as", &keptAs)
         try coder.field(23, "cause", &statedCause)
         try coder.field(24, "quoted_bytes", &quotedBytes)
+        try coder.field(25, "may_lack_writes", &mayLackWrites)
+        coder.uses(.takeoverLoss, if: mayLackWrites)
         coder.uses(.volumeIdentity, if: keepsCopy || keptAs != nil)
         coder.uses(.quote, if: statedCause != nil || quotedBytes != 0)
     }

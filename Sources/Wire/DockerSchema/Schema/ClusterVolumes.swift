@@ -30,6 +30,8 @@ extension Docker {
         public var Users: [String]?
         public var Backup: VolumeBackupState?
         public var TransferID: String?
+        /// Set for an old copy: when its node may delete it.
+        public var ExpiresAt: String?
         /// Overdue or failing backups; missing, stale or failing copies.
         public var Problems: [String] = []
 

@@ -59,6 +59,8 @@ extension Docker {
         public var Time: String?
         public var Size: Int64?
         public var NodeReady = true
+        /// Set for an old copy: when its node may delete it.
+        public var ExpiresAt: String?
 
         public init(Name: String, NodeID: String, Node: String, Kind: Kind) {
             self.Name = Name
