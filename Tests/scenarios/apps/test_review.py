@@ -143,10 +143,10 @@ ROWS = [
     ),
     Row(
         "compose_project",
-        "folder editor template",
+        ALL,
         "also writes to <folder>/media",
-        [compose_up("<name>"), MEDIA],
-        [compose_up("tv"), MEDIA],
+        [allow, compose_up("<name>"), MEDIA],
+        [allow, compose_up("tv"), MEDIA],
     ),
     Row(
         "bound_database",

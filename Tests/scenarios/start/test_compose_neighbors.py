@@ -19,15 +19,12 @@ class ComposeNeighbors(LabCase):
 
     def setUp(self) -> None:
         super().setUp()
-        self.run_folder = self.folder / "run"
-        (self.run_folder / "swarm").mkdir(parents=True)
-        (self.run_folder / "swarm/swarm.sock").symlink_to(f"{self.lab.folder}/n1/swarm.sock")
-        (self.run_folder / "docker.sock").symlink_to(f"{self.lab.folder}/n2/swarm.sock")
-        (self.run_folder / "docker.pid").write_text("1")
+        self.docker_is_at(f"{self.lab.folder}/n2/swarm.sock")
 
-    def local(self, *words: object, **options: Any) -> Result:
-        """Runs swarmctl at the socket that has Docker's next to it."""
-        return self.execute(self.lab.swarmctl, "-H", f"unix://{self.run_folder}/swarm/swarm.sock", *words, **options)
+    def docker_is_at(self, path: object, pid_file: bool = True) -> None:
+        """A lab has a /run of its own."""
+        self.on("n1", "ln", "-sfn", path, "/run/docker.sock")
+        self.on("n1", *(["touch"] if pid_file else ["rm", "-f"]), "/run/docker.pid")
 
     def compose_up(self, *words: object, node: str = "n2") -> str:
         labels = {"project": self.name, "service": "db", "project.working_dir": self.folder}
@@ -43,11 +40,11 @@ class ComposeNeighbors(LabCase):
         return self.write("compose.yml", {"services": {"db": db}, "volumes": {"data": {}}})
 
     def up(self, *words: object, stack: str = "", **options: Any) -> Result:
-        return self.local("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name, **options)
+        return self.swarmctl("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name, **options)
 
     def test_init_names_the_projects_in_one_line(self) -> None:
         self.compose_up()
-        said = self.local("init", "--no-check").stderr
+        said = self.swarmctl("init", "--no-check").stderr
         lines = [line for line in said.splitlines() if "migrate compose" in line]
         self.assertEqual(len(lines), 1)
         self.assertIn(self.name, lines[0])
@@ -63,16 +60,17 @@ class ComposeNeighbors(LabCase):
             f"{project}{old} also writes to {self.folder}/files.",
         ]
         hint = f"{project}{old} holds port {self.port}/tcp"
-        diff = self.local("stack", "diff", "--resolve-image=never", must_succeed=False)
+        diff = self.swarmctl("stack", "diff", "--resolve-image=never", must_succeed=False)
         for result in (self.up("--dry-run", must_succeed=False), diff):
             self.assertEqual([text in result.output for text in (*losses, hint)], [True] * 3, result.output)
         self.assertIn(f"volume {self.name}_data", self.up("--dry-run", stack="other", must_succeed=False).stdout)
-        # At another socket, the client cannot tell that Docker is on the daemon's machine.
         words = ("stack", "deploy", "--resolve-image=never", "-c", file)
-        self.assertNotIn("Compose project", self.swarmctl(*words, "--dry-run").output)
-        self.fails_with(losses[0], self.local, *words)
-        self.fails_with(losses[1], self.local, *words, "--new-volumes")
-        said = self.local(*words, "--new-volumes", "--allow-shared-volumes", stderr=subprocess.STDOUT).stdout
+        self.bed.enrol("ann", "--deploy", self.name)
+        self.swarmctl("stack", "allow", self.name, "--bind", self.folder, "--port", self.port)
+        self.fails_with(losses[0], self.execute, *self.command_of("ann", "swarmctl", *words))
+        self.fails_with(losses[0], self.swarmctl, *words)
+        self.fails_with(losses[1], self.swarmctl, *words, "--new-volumes")
+        said = self.swarmctl(*words, "--new-volumes", "--allow-shared-volumes", stderr=subprocess.STDOUT).stdout
         self.assertLess(said.index(hint), said.index("Creating"))
         self.assertEqual(len(self.tasks(f"{self.name}_db")), 1)
 
@@ -87,29 +85,29 @@ class ComposeNeighbors(LabCase):
         self.up("--new-volumes")
         self.becomes(lambda: "Compose project" in self.up("--dry-run").output, False)
 
-    def test_a_project_of_the_own_daemon_is_named_but_not_to_a_deployer(self) -> None:
+    def test_a_project_of_the_own_daemon_is_named_but_not_to_another_stacks_deployer(self) -> None:
         old = self.compose_up("-p", f"{self.port}:80", node="n1")
         file = self.file(ports=[f"{self.port}:80"])
         loss = f"runs on this node: {old} also writes to volume {self.name}_data"
         words = ("stack", "deploy", "--resolve-image=never", "--detach", "-c", file)
         self.fails_with(loss, self.swarmctl, *words)
-        self.bed.enrol("ann", "--deploy", self.name)
+        self.bed.enrol("bob", "--deploy", "other")
         self.file()
-        self.assertNotIn(old, self.execute(*self.command_of("ann", "swarmctl", *words, "--dry-run")).output)
+        others = self.command_of("bob", "swarmctl", *words, "--dry-run", "other")
+        self.assertNotIn("Compose project", self.execute(*others).output)
         self.file(ports=[f"{self.port}:80"])
         self.assertIn(f"{old} holds port {self.port}/tcp", self.swarmctl(*words, "--allow-shared-volumes").stderr)
 
     def test_a_stopped_docker_is_not_woken_and_one_that_hangs_is_not_awaited(self) -> None:
         self.file()
-        for name in ("docker.sock", "docker.pid"):
-            (self.run_folder / name).unlink()
+        self.docker_is_at(self.folder / "docker.sock", pid_file=False)
         with socket.socket(socket.AF_UNIX) as docker:
-            docker.bind(str(self.run_folder / "docker.sock"))
+            docker.bind(str(self.folder / "docker.sock"))
             docker.listen()
             docker.setblocking(False)
             quiet = self.up("--dry-run").output
             self.assertRaises(BlockingIOError, docker.accept)
-            (self.run_folder / "docker.pid").write_text("1")
+            self.docker_is_at(self.folder / "docker.sock")
             self.assertEqual(self.up("--dry-run").output, quiet)
             docker.accept()[0].close()
         self.assertEqual(self.up("--dry-run").output, quiet)

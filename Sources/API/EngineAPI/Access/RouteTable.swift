@@ -280,7 +280,7 @@ extension SystemRoute {
     var access: RouteAccess {
         switch self {
         case .version, .plugins: .anyone
-        case .info, .events: .view(.filtered)
+        case .info, .events, .neighbors: .view(.filtered)
         case .diskUsage: .admin
         }
     }

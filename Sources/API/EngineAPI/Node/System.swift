@@ -10,7 +10,7 @@ import Primitives
 import Problems
 
 enum SystemRoute: SubjectRoute {
-    case version, info, events, diskUsage
+    case version, info, events, diskUsage, neighbors
     /// Docker's managed plugins, which it installs and runs itself.
     case plugins
 
@@ -20,6 +20,7 @@ enum SystemRoute: SubjectRoute {
         case (.get, ["info"]): self = .info
         case (.get, ["events"]): self = .events
         case (.get, ["system", "df"]): self = .diskUsage
+        case (.get, ["system", "neighbors"]): self = .neighbors
         case (.get, ["plugins"]): self = .plugins
         default: return nil
         }
@@ -31,6 +32,7 @@ enum SystemRoute: SubjectRoute {
         case .info: try await api.info(exchange)
         case .events: try await api.events(exchange)
         case .diskUsage: try await api.diskUsage(exchange)
+        case .neighbors: try await api.neighbors(exchange)
         // Managed plugins cannot be installed, and Docker does not list standalone volume plugins here either.
         case .plugins: try Reply.json([String]())
         }

@@ -184,7 +184,7 @@ extension EngineAPI {
 }
 
 extension Docker.Volume {
-    fileprivate init(_ volume: VolumeRecord) {
+    init(_ volume: VolumeRecord) {
         let definition = volume.definition
         self.init(
             Name: volume.name, Driver: definition.driverName, Mountpoint: volume.mountpoint,

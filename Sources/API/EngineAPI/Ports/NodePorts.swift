@@ -7,6 +7,8 @@ public protocol NodePort: Sendable {
     func facts() async -> NodeFacts
     /// The task containers of this node, including exited ones.
     func containers() async throws -> [ContainerRecord]
+    /// The containers and volumes of Docker, if it runs on this machine and answers in time.
+    func dockerContent() async -> Docker.DaemonContent?
     /// Compares the kernel's network state with the managers' desired state. Leaves the node id empty.
     func networkCheck() async throws -> Docker.NetworkCheck
     /// The front door's access log, oldest first, in pieces of whole lines. `tail` counts only the lines of `host`.

@@ -19,7 +19,7 @@ struct ComposeNeighbors {
 
     /// One hint for each project, and for each container outside of projects that writes to the stack's data. It omits
     /// the facts that are ``losses(about:)``.
-    func hints(about daemon: DaemonContent) -> [String] {
+    func hints(about daemon: Docker.DaemonContent) -> [String] {
         if isTakeOver { return [] }
         return daemon.projects.compactMap { hint(about: $0, daemon) }
             + daemon.containers(of: nil).flatMap { sharedData(of: $0, daemon) }.map {
@@ -29,7 +29,7 @@ struct ComposeNeighbors {
     }
 
     /// The data that a first deployment would miss or share, of the projects with the stack's name or folder.
-    func losses(about daemon: DaemonContent) -> [DeploymentLoss] {
+    func losses(about daemon: Docker.DaemonContent) -> [DeploymentLoss] {
         daemon.projects.filter { isReplaced($0, daemon) }.flatMap { project -> [DeploymentLoss] in
             let facts: [(DeploymentLoss.Consent, [String])] = [
                 (.newVolumes, missedData(of: project, daemon)), (.sharedVolumes, sharedData(of: project, daemon)),
@@ -46,14 +46,14 @@ struct ComposeNeighbors {
 
     /// Whether this is the first deployment of the project's own files. A project without containers has no folder, and
     /// counts by the volumes that the stack misses.
-    private func isReplaced(_ project: String, _ daemon: DaemonContent) -> Bool {
-        let containers: [Docker.ContainerSummary] = daemon.containers(of: project)
+    private func isReplaced(_ project: String, _ daemon: Docker.DaemonContent) -> Bool {
+        let containers: [Docker.DaemonContent.Container] = daemon.containers(of: project)
         let folders: [String] = containers.compactMap { $0.Labels[ComposeLabels.folder] }.map(resolve)
         return deployed.isEmpty && !isTakeOver
             && (containers.isEmpty || project == plan.name || folders.contains { $0 == plan.projectFolder })
     }
 
-    private func hint(about project: String, _ daemon: DaemonContent) -> String? {
+    private func hint(about project: String, _ daemon: Docker.DaemonContent) -> String? {
         let containers = daemon.containers(of: project)
         let missed: [String] = missedData(of: project, daemon)
         let data: [String] = isReplaced(project, daemon) ? [] : missed + sharedData(of: project, daemon)
@@ -66,40 +66,41 @@ struct ComposeNeighbors {
         return "\(statement(facts, about: project, daemon)). \(remedy)"
     }
 
-    private func statement(_ facts: [String], about project: String, _ daemon: DaemonContent) -> String {
+    private func statement(_ facts: [String], about project: String, _ daemon: Docker.DaemonContent) -> String {
         let runs: Bool = daemon.containers(of: project).contains(where: \.isUp)
-        let state: String = (runs ? "runs" : "is stopped") + (daemon.isDocker ? " under Docker" : " on this node")
+        let state: String = (runs ? "runs" : "is stopped") + (daemon.IsDocker ? " under Docker" : " on this node")
         return "Compose project \(project) \(state): \(facts.joined(separator: "; "))"
     }
 
-    private func takeOver(of project: String, _ daemon: DaemonContent) -> String {
+    private func takeOver(of project: String, _ daemon: Docker.DaemonContent) -> String {
         let runs: Bool = daemon.containers(of: project).contains(where: \.isUp)
         return "To move the project here with its data, run \(runs ? "" : "`docker compose up -d` and then ")"
             + "`swarmctl migrate compose --take-over \(project)`"
     }
 
     /// At most one clause.
-    private func missedData(of project: String, _ daemon: DaemonContent) -> [String] {
+    private func missedData(of project: String, _ daemon: Docker.DaemonContent) -> [String] {
         let containers = daemon.containers(of: project)
-        let leftOver = daemon.volumes.filter { containers.isEmpty && $0.Labels?[ComposeLabels.project] == project }
-        let unmounted = leftOver.filter { misses(leftOver: $0.Name, of: project) }.map { "volume \($0.Name)" }
+        let leftOver = daemon.Volumes.filter { containers.isEmpty && $0.value == project }.keys
+        let unmounted = leftOver.filter { misses(leftOver: $0, of: project) }.map { "volume \($0)" }
         let missed = Set(containers.flatMap { missedVolumes(of: $0, daemon) } + unmounted).sorted()
         return missed.isEmpty ? [] : ["the stack does not get the data in " + missed.joined(separator: ", ")]
     }
 
-    private func sharedData(of project: String, _ daemon: DaemonContent) -> [String] {
+    private func sharedData(of project: String, _ daemon: Docker.DaemonContent) -> [String] {
         Set(daemon.containers(of: project).flatMap { sharedData(of: $0, daemon) }).sorted()
     }
 
     /// The container's service in the plan, if its project has the stack's name or folder.
-    private func successor(of container: Docker.ContainerSummary) -> ServiceSpec? {
+    private func successor(of container: Docker.DaemonContent.Container) -> ServiceSpec? {
         let labels = container.Labels
         guard let service = plan.services.first(where: { $0.key == labels[ComposeLabels.service] }) else { return nil }
         let folder = labels[ComposeLabels.folder].map(resolve) ?? ""
         return labels[ComposeLabels.project] == plan.name || folder == plan.projectFolder ? service.spec : nil
     }
 
-    private func missedVolumes(of container: Docker.ContainerSummary, _ daemon: DaemonContent) -> [String] {
+    private func missedVolumes(of container: Docker.DaemonContent.Container, _ daemon: Docker.DaemonContent) -> [String]
+    {
         let successor = successor(of: container)
         let isDeployed = deployed.contains { $0.Name == successor?.name }
         return container.Mounts.filter { $0.mountType == "volume" }.compactMap { mount in
@@ -111,9 +112,9 @@ struct ComposeNeighbors {
                 if case .volume(let name, _, let definition)? = source, definition.isFolder { new = name }
                 if source == nil { new = "" }
             }
-            guard let new, daemon.isDocker || new != name else { return nil }
+            guard let new, daemon.IsDocker || new != name else { return nil }
             // A stopped container's data is outdated once the stack has its own, which outlasts `stack rm`.
-            let hasRun = daemon.isDocker && !volumes.isDisjoint(with: volumeNames)
+            let hasRun = daemon.IsDocker && !volumes.isDisjoint(with: volumeNames)
             let hasOwn = new.isEmpty ? hasRun || isDeployed : volumes.contains(new)
             guard container.isUp || !hasOwn && !isTakenOver else { return nil }
             return new.isEmpty ? "the volume at \(mount.Destination) of \(container.shownName)" : "volume \(name)"
@@ -127,18 +128,18 @@ struct ComposeNeighbors {
         return !isTakenOver && names.contains { volumeNames.contains($0) && !volumes.contains($0) }
     }
 
-    private func sharedData(of container: Docker.ContainerSummary, _ daemon: DaemonContent) -> [String] {
+    private func sharedData(of container: Docker.DaemonContent.Container, _ daemon: Docker.DaemonContent) -> [String] {
         Set(specs.filter { !$0.sharesVolumes }.flatMap(\.task.writtenStores).map(\.source)).sorted().filter { source in
             container.Mounts.contains { mount in
                 guard container.isUp, mount.RW else { return false }
-                guard source.hasPrefix("/") else { return !daemon.isDocker && source == mount.Name }
+                guard source.hasPrefix("/") else { return !daemon.IsDocker && source == mount.Name }
                 // Comparing the last names first keeps the client away from other containers' shares, which may hang.
                 return source.pathNames.last == mount.Source.pathNames.last && resolve(source) == resolve(mount.Source)
             }
         }.map { "\(container.shownName) also writes to \($0.hasPrefix("/") ? "" : "volume ")\($0)" }
     }
 
-    private func heldPorts(of container: Docker.ContainerSummary) -> [String] {
+    private func heldPorts(of container: Docker.DaemonContent.Container) -> [String] {
         let door = specs.allSatisfy(\.httpRoutes.isEmpty) ? [] : doorPorts
         return container.Ports.filter { held in
             (specs.flatMap(\.ports) + door.map { PortConfig(targetPort: $0, publishedPort: $0) }).contains { port in
@@ -150,7 +151,7 @@ struct ComposeNeighbors {
     }
 }
 
-extension Docker.ContainerSummary {
+extension Docker.DaemonContent.Container {
     fileprivate var shownName: String { String(Names.first?.dropFirst() ?? "") }
     fileprivate var isUp: Bool { ["running", "paused", "restarting"].contains(State) }
 }

@@ -65,7 +65,7 @@ extension DeploymentReview {
         try await reviewWriters(of: survey, engine)
         notices += WarningSummary.lines(plan.hintsOnRanges(among: survey.objects.networks))
         notices += await SharedVolume.notices(for: plan, engine)
-        let neighbors = await surroundings
+        let neighbors = try await surroundings
         losses += neighbors.losses
         notices += neighbors.hints
         notices = losses.filter(policy.accepts).map { "deployed although \($0.summary)" } + notices

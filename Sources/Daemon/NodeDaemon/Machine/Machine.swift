@@ -300,6 +300,8 @@ final class Machine: NodePort {
         }
     }
 
+    func dockerContent() async -> Docker.DaemonContent? { await DockerNeighbor.content(besides: settings.socket) }
+
     // MARK: Network
 
     func networkCheck() async throws -> Docker.NetworkCheck {

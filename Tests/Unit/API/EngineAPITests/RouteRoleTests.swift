@@ -26,7 +26,7 @@ import Testing
     static let forEveryone = [
         "GET /whoami", "POST /whoami/ticket", "POST /whoami/login", "GET /sources", "GET /stacks/origins", "GET /_ping",
         "HEAD /_ping", "GET /version", "GET /info",
-        "GET /plugins", "GET /events?until=1", "GET /metrics",
+        "GET /plugins", "GET /events?until=1", "GET /metrics", "GET /system/neighbors",
         "GET /swarm", "GET /swarm/http", "GET /swarm/volumes", "GET /swarm/volumes/slots", "GET /nodes",
         "GET /nodes/n1", "GET /swarm/problems", "GET /swarm/outdated",
         "GET /nodes/NODE/stats?one-shot=1", "GET /nodes/NODE/curves", "GET /services", "GET /tasks", "GET /secrets",

@@ -289,6 +289,8 @@ public struct FakeNode: NodePort {
         self.check = check
     }
 
+    public func dockerContent() -> Docker.DaemonContent? { nil }
+
     public func networkCheck() -> Docker.NetworkCheck { check }
 
     /// One line, which repeats the arguments.

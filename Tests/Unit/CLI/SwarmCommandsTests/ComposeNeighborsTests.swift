@@ -31,7 +31,7 @@ import Testing
     private func daemon(
         _ mounts: String..., port: Docker.Port? = nil, project: String? = "shop", service: String = "db",
         state: String = "running", isDocker: Bool = true
-    ) -> DaemonContent {
+    ) -> Docker.DaemonContent {
         let labels = project.map {
             [ComposeLabels.project: $0, ComposeLabels.service: service, ComposeLabels.folder: "/srv/\($0)"]
         }
@@ -48,12 +48,12 @@ import Testing
             mount.Name = isBind ? nil : parts[0]
             return mount
         }
-        return DaemonContent(isDocker: isDocker, containers: [container])
+        return Docker.DaemonContent(isDocker: isDocker, containers: [container])
     }
 
-    private func leftOver(_ name: String) -> DaemonContent {
+    private func leftOver(_ name: String) -> Docker.DaemonContent {
         let volume = Docker.Volume(Name: name, Mountpoint: "", CreatedAt: nil, Labels: [ComposeLabels.project: "shop"])
-        return DaemonContent(isDocker: true, volumes: [volume])
+        return Docker.DaemonContent(isDocker: true, volumes: [volume])
     }
 
     @Test func aProjectStopsTheFirstDeploymentAndLaterGetsOneHint() throws {
@@ -156,7 +156,7 @@ import Testing
 
 extension ComposeNeighbors {
     /// The losses as texts, and then the hints.
-    fileprivate func findings(about daemon: DaemonContent) -> [String] {
+    fileprivate func findings(about daemon: Docker.DaemonContent) -> [String] {
         losses(about: daemon).map { "\($0.summary). \($0.remedy)" } + hints(about: daemon)
     }
 }
