@@ -35,6 +35,7 @@ public enum AuthorizationTable {
         "swarm.v1.Control/FindImage": [.worker, .demoted, .manager],
         "swarm.v1.Control/NeededImages": [.worker, .demoted, .manager],
         "swarm.v1.Control/NamedVolumes": [.worker, .demoted, .manager],
+        "swarm.v1.Control/StoppedUsers": [.worker, .demoted, .manager],
         "swarm.v1.Control/Leases": [.worker, .demoted, .manager],
         "swarm.v1.Control/ActiveManagers": [.manager],
         "swarm.v1.Control/OutdatedDoors": [.manager],

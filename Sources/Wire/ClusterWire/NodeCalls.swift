@@ -45,6 +45,9 @@ public enum NodeCalls {
         "Control", "NeededImages", .unary)
     /// Answers with those of the calling node's volumes that a service names, which `volume prune` must keep.
     public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
+    /// Answers with the services that use this volume of the calling node, and are stopped or asleep.
+    public static let stoppedUsers = NodeCall<ValueMessage<String>, ListMessage<String>>(
+        "Control", "StoppedUsers", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
     public static let outdatedDoors = NodeCall<EmptyMessage, ListMessage<NodeID>>("Control", "OutdatedDoors", .unary)
     public static let leases = NodeCall<LeaseRequest, ListMessage<LeaseOrder>>("Control", "Leases", .unary)

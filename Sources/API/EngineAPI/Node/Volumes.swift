@@ -30,6 +30,7 @@ extension VolumeRecord: ObjectKind {
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         if try await api.forgetLostVolume(name) { return Reply.empty(.noContent) }
+        if !exchange.query.flag("force") { try await api.refuseIfStoppedServicesUse(name) }
         try await api.volumes.remove(name, force: exchange.query.flag("force"))
         return Reply.empty(.noContent)
     }
@@ -77,6 +78,26 @@ enum VolumeRoute: SubjectRoute {
 }
 
 extension EngineAPI {
+    /// A stopped or sleeping service has no container that would protect its volume.
+    fileprivate func refuseIfStoppedServicesUse(_ name: String) async throws {
+        // The removal itself reports a volume that is missing or in use.
+        guard let volume: VolumeRecord = try? await volumes.inspect(name), volume.users == 0 else { return }
+        let remedy: String = "To delete its data anyway, add --force"
+        let users: [String]
+        do {
+            users = try await clusterVolumes?.stoppedUsers(ofVolume: name) ?? []
+        } catch {
+            let listed: VolumeRecord? = try await volumes.list().volumes.first { $0.name == name }
+            guard volume.isAwaited || listed?.wasUsedByTask == true else { return }
+            let reason: String = (error as? Failure)?.message ?? "\(error)"
+            throw Failure(.conflict, "remove \(name): a stopped service may use this volume, and \(reason). \(remedy)")
+        }
+        guard users.isEmpty else {
+            let names: String = users.joined(separator: ", ")
+            throw Failure(.conflict, "remove \(name): volume is in use by \(names), stopped or asleep. \(remedy)")
+        }
+    }
+
     fileprivate func volumeCreate(_ exchange: Exchange) async throws -> Response {
         let body = try await exchange.body(Docker.VolumeCreate.self).value
         let definition = VolumeDefinition(

@@ -16,6 +16,11 @@ public protocol ClusterVolumePort: Sendable {
 
     /// Asks a manager which volumes of this node the services name.
     func namedVolumes() async -> NamedVolumes
+
+    /// Asks a manager for the stopped or sleeping services that use this node's volume. Empty outside a cluster.
+    ///
+    /// - Throws: if no manager answers.
+    func stoppedUsers(ofVolume name: String) async throws -> [String]
 }
 
 /// The volumes of this node that pruning keeps although no container uses them.

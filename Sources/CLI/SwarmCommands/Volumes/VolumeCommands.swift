@@ -92,7 +92,8 @@ struct VolumeRemove: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names of volumes") var volumes: [String]
-    @Flag(name: .shortAndLong, help: "Ignore missing volumes") var force = false
+    @Flag(name: .shortAndLong, help: "Remove a stopped stack's volume too, and ignore missing volumes") var force =
+        false
 
     func run(_ engine: EngineClient) async throws {
         try await engine.remove("volumes", volumes, force ? [("force", "true")] : [])

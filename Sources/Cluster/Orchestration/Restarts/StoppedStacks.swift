@@ -16,6 +16,13 @@ extension ClusterTables {
         isStopped(service) ? .replicated(0) : service.wantedMode
     }
 
+    /// The names of the stopped or sleeping services that will use a node's volume again.
+    public func stoppedUsers(ofVolume name: String, on id: NodeID) -> [String] {
+        guard let node: Node = nodes[id] else { return [] }
+        let volume: NodeVolume = node.volumes.named(name) ?? NodeVolume(name: name, usedAt: .zero)
+        return services(naming: volume, on: node).filter { isStopped($0) || $0.isAsleep }.map(\.spec.name).sorted()
+    }
+
     /// Why a stack's tasks cannot be stopped now. Hooks must neither be cut short nor run again.
     public func obstacle(toStopping stack: String) -> String? {
         if deployments(ofStack: stack).contains(where: { !$0.isFinished }) {

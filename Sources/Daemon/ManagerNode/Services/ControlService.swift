@@ -28,6 +28,10 @@ struct ControlService: RegistrableRPCService {
             let tables = try await slot.require().freshTables()
             return ValueMessage(ImageNeed.of(keys.elements, on: try caller.member(), in: tables).map(\.rawValue))
         }
+        router.answer(NodeCalls.stoppedUsers) { request, caller in
+            let tables = try await slot.require().freshTables()
+            return ListMessage(tables.stoppedUsers(ofVolume: request.value, on: try caller.member()))
+        }
         router.answer(NodeCalls.namedVolumes) { _, caller in
             ListMessage(try await namedVolumes(of: try caller.member()))
         }

@@ -50,18 +50,32 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
             }
         }
     }
+
+    func stoppedUsers(ofVolume name: String) async throws -> [String] {
+        switch daemon.state {
+        case .outside: return []
+        case .locked: throw Failure(.unavailable, "this manager is locked")
+        case .member(let runtime, _, _):
+            return try await runtime.askManagers(NodeCalls.stoppedUsers, ValueMessage(name))
+        }
+    }
 }
 
 extension NodeRuntime {
     /// Timeout for one manager to tell which volumes the services name.
     private static let namedVolumesTimeout = Duration.seconds(10)
 
-    /// The node's volumes that services name or wait for; none if the managers are too old to tell.
-    func namedVolumes() async throws -> [String] {
+    /// The node's volumes that services name or wait for.
+    func namedVolumes() async throws -> [String] { try await askManagers(NodeCalls.namedVolumes, EmptyMessage()) }
+
+    /// - Returns: no names if the managers are too old to tell.
+    fileprivate func askManagers<Request>(_ call: NodeCall<Request, ListMessage<String>>, _ request: Request)
+        async throws -> [String]
+    {
         let managers = AnyManager(runtime: self, subject: "the volumes of services", timeout: Self.namedVolumesTimeout)
         do {
             return try await managers.ask { client, options in
-                try await client.ask(NodeCalls.namedVolumes, EmptyMessage(), options: options)
+                try await client.ask(call, request, options: options)
             }.elements
         } catch let failure as Failure where failure.code == .unimplemented {
             return []

@@ -30,6 +30,8 @@ public struct FakeClusterVolumes: ClusterVolumePort {
 
     public func estimates(of names: [String], on node: Node, timeout: Duration) async throws -> [BackupEstimate] { [] }
 
+    public func stoppedUsers(ofVolume name: String) -> [String] { [] }
+
     public func namedVolumes() async -> NamedVolumes {
         if let named { return named }
         while !Task.isCancelled { try? await Task.sleep(for: .seconds(1)) }

@@ -181,6 +181,7 @@ import Testing
             "OutdatedDoorsRequest", "OutdatedDoorsAnswer", "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
             "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer", "BackupEstimates", "BoundTreePiece",
             "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer", "ManagerMoveAnswer",
+            "StoppedUsersRequest", "StoppedUsersAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }

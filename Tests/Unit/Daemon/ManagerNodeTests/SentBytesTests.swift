@@ -70,6 +70,7 @@ import Testing
             (NodeCalls.readBlob.descriptor, "swarm.v1.Images/Read"),
             (NodeCalls.neededImages.descriptor, "swarm.v1.Control/NeededImages"),
             (NodeCalls.namedVolumes.descriptor, "swarm.v1.Control/NamedVolumes"),
+            (NodeCalls.stoppedUsers.descriptor, "swarm.v1.Control/StoppedUsers"),
             (NodeCalls.copyVolumes.descriptor, "swarm.v1.Volumes/Copy"),
             (NodeCalls.surveyVolumes.descriptor, "swarm.v1.Volumes/Survey"),
             (NodeCalls.leases.descriptor, "swarm.v1.Control/Leases"),
