@@ -19,6 +19,8 @@ enum WorkerLimits {
     static let diskPoll = Duration.milliseconds(200)
     /// How long a task waits for the deletion of the files with which its predecessor has filled the disk.
     static let discardTimeout = Duration.seconds(120)
+    /// How long the successor in an update waits for the replacement of another task that has filled the disk.
+    static let roomTimeout: Duration = .seconds(60)
     /// A disk that takes this much has room for the files of a new container.
     static let roomProbeBytes = 1 << 20
     /// The age of that write from which new tasks are rejected.

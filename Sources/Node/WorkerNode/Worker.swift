@@ -565,7 +565,7 @@ public actor Worker {
     /// Runs background work, which finishes by itself and reports back as an event.
     private func run(_ body: @escaping @Sendable () async -> Void) { Task { await body() } }
 
-    private func prepare(_ task: ClusterTask, _ secrets: [Secret], _ configs: [Config]) {
+    private func prepare(_ task: ClusterTask, _ secrets: [Secret], _ configs: [Config], awaitsRoom: Bool = true) {
         let steps = Preparation()
         preparations[task.id] = steps
         if preparationReports == nil { preparationReports = Task { await reportPreparations() } }
@@ -580,23 +580,41 @@ public actor Worker {
                 result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
             } catch {
                 result = .failure(await runtime.diagnose(error, of: task.id))
-                if await self.deferPreparation(of: task, cause: result.cause) { return }
+                if let missing = await runtime.missingRoom(for: task) {
+                    let files = await runtime.ownFiles { $0.task.id != task.id }
+                    if self.deferPreparation(of: task.id, cause: result.cause, missing, files) { return }
+                    if awaitsRoom, await self.awaitRoom(for: task.id, cause: result.cause, missing, files) {
+                        return self.prepare(task, secrets, configs, awaitsRoom: false)
+                    }
+                }
             }
             self.prepared(task.id, result)
         }
     }
 
     /// - Returns: whether a failed preparation is repeated after the end of a predecessor that fills the disk.
-    private func deferPreparation(of task: ClusterTask, cause: TaskCause) async -> Bool {
-        guard let missing = await runtime.missingRoomOfRoot() else { return false }
-        let files = await runtime.ownFiles(inSlotOf: task) { $0.isRunning }
+    private func deferPreparation(
+        of id: TaskID, cause: TaskCause, _ missing: DiskAmount, _ files: [TaskID: DiskAmount]
+    ) -> Bool {
         let directives = agent.onDiskFull(
-            task.id, cause: cause, missing: missing, ownFiles: files, now: Clock.now, wallClock: Clock.wallTime)
+            id, cause: cause, missing: missing, ownFiles: files, now: Clock.now, wallClock: Clock.wallTime)
         guard let directives else { return false }
-        work[task.id] = nil
-        preparations[task.id] = nil
+        work[id] = nil
+        preparations[id] = nil
         perform(directives)
         return true
+    }
+
+    /// - Returns: whether the end of another task has made room, so that a failed preparation is repeated.
+    private func awaitRoom(for id: TaskID, cause: TaskCause, _ missing: DiskAmount, _ files: [TaskID: DiskAmount]) async
+        -> Bool
+    {
+        guard let directives = agent.onAwaitingRoom(id, cause: cause, missing: missing, ownFiles: files) else {
+            return false
+        }
+        preparations[id] = nil
+        perform(directives)
+        return await runtime.awaitRoom() && !Task.isCancelled && !isStopped
     }
 
     /// Reports the activities of all preparations in one batch per interval, until none is left.

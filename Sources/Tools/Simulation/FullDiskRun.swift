@@ -9,6 +9,7 @@ import Primitives
 final class FullDiskRun {
     private static let step = Duration.seconds(1)
     private static let passes = 80
+    private static let roomPasses: UInt64 = 10
 
     private let cluster: RepositoryRun
     private var chance: Chance { cluster.chance }
@@ -20,6 +21,8 @@ final class FullDiskRun {
     /// The tasks that have got a container, and those of them that have exited.
     private var created: Set<TaskID> = []
     private var exited: Set<TaskID> = []
+    /// The tasks that wait for room, each with the pass in which it is prepared again at the latest.
+    private var waiting: [TaskID: UInt64] = [:]
     private var instant: Instant { Instant(nanoseconds: (sequence + 1) * 1_000_000_000) }
 
     init(in world: Simulation) { cluster = RepositoryRun(in: world) }
@@ -32,6 +35,8 @@ final class FullDiskRun {
         spec.mode = .replicated(UInt64(chance.pick(1...3)))
         spec.update.order = chance.percent(80) ? .stopFirst : .startFirst
         spec.update.parallelism = UInt64(chance.pick(0...2))
+        let mayStopFirst: Bool = spec.update.order == .startFirst && spec.update.parallelism != 2
+        if mayStopFirst { spec.labels[UpdateOrder.fallbackLabel] = UpdateOrder.fallbackValue }
         let id = ServiceID(using: &chance.random)
         try cluster.apply([
             .create(.cluster(Cluster(id: ClusterID(using: &chance.random), addressPools: []))), .create(.node(node)),
@@ -44,7 +49,7 @@ final class FullDiskRun {
         let disk = RoomChecker.FilledDisk(
             filler: filler, files: DiskAmount(bytes: UInt64(chance.pick(1...40)) << 20, inodes: 10),
             missing: DiskAmount(bytes: UInt64(chance.pick(1...12)) << 20), hasNewImage: chance.percent(80),
-            order: spec.update.order)
+            order: mayStopFirst ? .stopFirst : spec.update.order)
         self.disk = disk
         cluster.world.trace("full disk: \(filler.name) has \(disk.files), \(disk.missing) is missing")
         description.conditions = [NodeCondition(kind: .disk)]
@@ -74,6 +79,10 @@ final class FullDiskRun {
             managers: [], heartbeatPeriod: .seconds(5))
         var directives = agent.onAssignments(message, now: instant, wallClock: cluster.now)
         directives += agent.onTick(now: instant, wallClock: cluster.now)
+        for (id, end) in waiting.sorted(by: { $0.key < $1.key }) where end <= sequence || hasRoom {
+            waiting[id] = nil
+            if let task = agent[id]?.task { directives += prepare(task, awaitsRoom: false) }
+        }
         while !directives.isEmpty { directives += try perform(directives.removeFirst()) }
         agent.assertSound()
         cluster.now = cluster.now + Self.step
@@ -83,6 +92,7 @@ final class FullDiskRun {
         let (now, wallClock) = (instant, cluster.now)
         switch directive {
         case .prepare(let task, _, _): return prepare(task)
+        case .cancelPreparation(let id): waiting[id]? = 0
         case .start(let id):
             guard created.contains(id) else { throw Violation.safety("task \(id) is started without a container") }
             return agent.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock)
@@ -100,9 +110,11 @@ final class FullDiskRun {
         return []
     }
 
-    private func prepare(_ task: ClusterTask) -> [Agent.Directive] {
+    private var hasRoom: Bool { disk.map { exited.contains($0.filler.id) && $0.isCorrectable } ?? true }
+
+    private func prepare(_ task: ClusterTask, awaitsRoom: Bool = true) -> [Agent.Directive] {
         let (now, wallClock) = (instant, cluster.now)
-        guard let disk, !exited.contains(disk.filler.id) || !disk.isCorrectable else {
+        guard let disk, !hasRoom else {
             created.insert(task.id)
             let status = ContainerStatus(containerID: "\(task.id)")
             return agent.onPrepared(task.id, .success(status), now: now, wallClock: wallClock)
@@ -112,6 +124,13 @@ final class FullDiskRun {
             task.id, cause: cause, missing: disk.missing, ownFiles: [disk.filler.id: disk.files], now: now,
             wallClock: wallClock)
         if let deferred { return deferred }
+        if awaitsRoom,
+            let reports = agent.onAwaitingRoom(
+                task.id, cause: cause, missing: disk.missing, ownFiles: [disk.filler.id: disk.files])
+        {
+            waiting[task.id] = sequence + Self.roomPasses
+            return reports
+        }
         let failure = Failure(.resourceExhausted, "no space left on device")
         return agent.onPrepared(task.id, .failure(failure), cause: cause, now: now, wallClock: wallClock)
     }

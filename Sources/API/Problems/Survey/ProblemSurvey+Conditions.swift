@@ -146,7 +146,7 @@ extension Problem {
         if let spec = service?.spec, !spec.mode.isJob {
             let purpose = "If these files are not needed, replace the tasks of \(spec.name)"
             remedy =
-                spec.update.order == .stopFirst
+                spec.update.order == .stopFirst || spec.labels[UpdateOrder.fallbackLabel] != nil
                 ? Docker.Remedy(purpose, .restartService, spec.name)
                 : Docker.Remedy(
                     purpose + ", and change its order until its next deployment", .restartStoppingFirst, spec.name)

@@ -27,6 +27,8 @@ public enum TaskCause: String, CauseKind {
     /// Its program has yet to listen at a port that its image exposes. Only hooks and set-up services wait for that. The
     /// subject lists the ports, separated by commas.
     case portUnopened = "port-unopened"
+    /// Its node has no room for it, because the files of the task that it is to replace fill the disk.
+    case predecessorFillsDisk = "predecessor-fills-disk"
 
     /// The spec and the image do not describe a container that a node could create.
     case invalidSpec = "invalid-spec"

@@ -3,13 +3,15 @@ import ClusterState
 import Primitives
 
 extension UpdatePass {
+    private var mayStopFirst: Bool { service.spec.labels[UpdateOrder.fallbackLabel] == UpdateOrder.fallbackValue }
+
     /// Exchanges new tasks that find no room next to their old ones for prepared successors, which may use the old task's
     /// room. A version that fits nowhere still leaves the old task running. See ``UpdateOrder/fallbackLabel``.
     /// A new task is also exchanged if it lacks an anonymous volume whose first write was reported after its creation.
     ///
     /// - Returns: whether the update's next step has to wait.
     mutating func fallBackToStopFirst(_ random: inout SeededRandom) -> Bool {
-        guard service.spec.labels[UpdateOrder.fallbackLabel] == UpdateOrder.fallbackValue else { return false }
+        guard mayStopFirst else { return false }
         let overlapping = progress.slots.filter {
             $0.current.count == 1 && $0.current[0].desiredState == .running && $0.outdated.contains(where: \.isInPlace)
         }
@@ -17,10 +19,12 @@ extension UpdatePass {
         let isAnyPlaced = overlapping.contains { !$0.current[0].isUnassigned }
         let before = batch.count
         let handsOn = !overlapping.isEmpty && tables.handsOnVolumes(service)
-        for slot in overlapping where (handsOn || slot.current[0].findsNoNode) && !batch.isFull {
+        for slot in overlapping where !batch.isFull {
             let task = slot.current[0]
+            let lacksDisk: Bool = task.status.cause == .predecessorFillsDisk && !isMutant("FILLER_KEPT_BY_START_FIRST")
+            guard handsOn || lacksDisk || task.findsNoNode else { continue }
             guard tables.canPrepareSuccessors else { break }
-            if !handsOn {
+            if !handsOn, !lacksDisk {
                 if isAnyPlaced && task.nodeID == nil { continue }
                 guard lacksRoom(task) else {
                     progress.wake(at: now + OrchestrationLimits.freedRoomInterval)
@@ -44,7 +48,9 @@ extension UpdatePass {
     /// The slots to update next. While a replica's own files fill a disk, the serving replicas wait for its replacement,
     /// because their successors would find no room.
     func puttingDiskUsersFirst(_ todo: [UpdateProgress.Slot]) -> [UpdateProgress.Slot] {
-        guard service.updateConfig.order == .stopFirst, !isMutant("FILLING_SLOT_UPDATED_LAST") else { return todo }
+        guard service.updateConfig.order == .stopFirst || mayStopFirst, !isMutant("FILLING_SLOT_UPDATED_LAST") else {
+            return todo
+        }
         var filling: Set<SlotKey> = []
         for node in Set(todo.compactMap { $0.outdated.first?.nodeID }) {
             for user in tables.nodes[node]?.conditions.flatMap(\.diskUsers) ?? [] {

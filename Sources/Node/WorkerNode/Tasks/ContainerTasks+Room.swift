@@ -22,10 +22,12 @@ extension ContainerTasks {
     }
 
     /// Like ``missingRoom``, but nil while root can still write: the figures leave out its reserved blocks, and a
-    /// preparation that has failed then had another reason.
-    func missingRoomOfRoot() async -> DiskAmount? {
+    /// preparation that has failed then had another reason. The root of a user namespace cannot use those blocks.
+    func missingRoom(for task: ClusterTask) async -> DiskAmount? {
         guard let missing = missingRoom else { return nil }
-        if missing.inodes > 0 { return missing }
+        let hasUserNamespace: Bool =
+            task.spec.container.userNamespace != .host && task.spec.userNamespaceObstacle == nil
+        if missing.inodes > 0 || hasUserNamespace { return missing }
         let code = try? await OwnThread.run("disk-room") { [path = runtime.folder + ".room"] () -> Int32 in
             let file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0o600)
             guard file >= 0 else { return errno }
@@ -36,13 +38,10 @@ extension ContainerTasks {
         return code == ENOSPC || code == EDQUOT ? missing : nil
     }
 
-    /// The writable layers and logs of the other tasks in the slot.
-    func ownFiles(inSlotOf task: ClusterTask, where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID:
-        DiskAmount]
-    {
+    /// The writable layers and logs of tasks.
+    func ownFiles(where isWanted: @Sendable (TaskRecord) -> Bool) async -> [TaskID: DiskAmount] {
         var found: [TaskID: DiskAmount] = [:]
-        for other in records.all
-        where other.task.serviceID == task.serviceID && other.task.slot == task.slot && isWanted(other) {
+        for other in records.all where isWanted(other) {
             let path = folder(of: other.task.id)
             found[other.task.id] = try? await OwnThread.run("task-size") { try Self.allocation(of: path) }
         }
@@ -52,7 +51,10 @@ extension ContainerTasks {
     /// On a full disk, removes the containers of the slot's ended tasks if that makes room, and waits for the deletion.
     func makeRoom(for id: TaskID) async {
         guard let missing = missingRoom, let task = records[id]?.task else { return }
-        let ended = await ownFiles(inSlotOf: task) { $0.phase == .ended || $0.phase == .removing }
+        let ended = await ownFiles { other in
+            other.task.serviceID == task.serviceID && other.task.slot == task.slot
+                && (other.phase == .ended || other.phase == .removing)
+        }
         for (former, files) in ended where files.exceeds(missing) {
             do {
                 try await removeContainer(of: former)
@@ -64,6 +66,17 @@ extension ContainerTasks {
         while ids.contains(where: runtime.isDeleting), Clock.now < deadline {
             do { try await Clock.sleep(for: WorkerLimits.diskPoll) } catch { return }
         }
+    }
+
+    /// - Returns: false if the disk stays full, or the preparation is cancelled.
+    func awaitRoom() async -> Bool {
+        let deadline = Clock.now + WorkerLimits.roomTimeout
+        while missingRoom != nil {
+            guard Clock.now < deadline, (try? await Clock.sleep(for: WorkerLimits.diskPoll)) != nil else {
+                return false
+            }
+        }
+        return true
     }
 
     /// Measures the running tasks' own files, the volumes and the data that is kept aside, on the file system of a folder.

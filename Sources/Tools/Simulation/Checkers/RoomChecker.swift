@@ -55,7 +55,7 @@ enum RoomChecker {
 }
 
 /// Checks an update on a disk without room for a container. It goes through if the end of an old task makes that room,
-/// the order is `stop-first`, and the new image is there. Otherwise all old tasks run on.
+/// the order is `stop-first` or falls back to it, and the new image is there. Otherwise all old tasks run on.
 extension RoomChecker {
     struct FilledDisk {
         let filler: ClusterTask
