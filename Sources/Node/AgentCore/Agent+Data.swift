@@ -1,14 +1,14 @@
 public import ClusterModel
 public import Primitives
 
-/// The ends of a task that can damage its data: a kill during a migration, and a kill before it has saved.
+/// The ends of a task that can damage its data: a kill during an import or a migration, and a kill before it has saved.
 extension Agent {
-    /// Whether a task that fails its first health checks may be migrating its data to a new version. Compose kills no
-    /// unhealthy container, so its files seldom state a start period.
-    func mayConvertData(_ record: TaskRecord) -> Bool {
+    /// Whether a task may be importing its first data, or migrating it to a new version. Compose kills no unhealthy
+    /// container, so its files state no start period, or one that was never put to the test.
+    func mayPrepareData(_ record: TaskRecord) -> Bool {
         let task = record.task
-        guard !isMutant("CONVERSION_KILLED"), record.status.state == .starting, task.hasWritableData, !task.isOfJob,
-            task.serviceVersion > 1, task.spec.container.healthcheck?.startPeriod ?? .zero == .zero
+        guard !isMutant(task.isOfFirstVersion ? "FIRST_IMPORT_KILLED" : "CONVERSION_KILLED"), record.hasYetToComeUp,
+            task.hasWritableData, !task.isOfJob
         else { return false }
         // A rollback or a forced update gives a new version to a spec that has been up before.
         let earlier = records.values.filter { other in
@@ -28,8 +28,36 @@ extension Agent {
     /// Whether the shell has to scan the task's ports before it reports a failed check, because no monitor does. In the
     /// host's network, a scan would find the ports of all programs.
     public func needsScan(beforeHealthOf id: TaskID) -> Bool {
-        guard ports[id] == nil, let record = records[id] else { return false }
-        return record.task.spec.predefinedNetwork != .host && mayConvertData(record)
+        guard ports[id] == nil, health[id]?.hasExcuseLeft == true, let record = records[id] else { return false }
+        return record.task.spec.predefinedNetwork != .host && mayPrepareData(record)
+    }
+
+    /// Whether the end of a task has cut short the first start of its service. The images of databases import only
+    /// into an empty folder, so the next task would serve what this one has left.
+    ///
+    /// - Parameter exit: nil if the container is lost.
+    func killsSetUp(of record: TaskRecord, _ exit: ContainerExit?, wallClock: Timestamp) -> Bool {
+        guard record.task.isOfFirstVersion, record.isRunning, record.isWantedRunning, mayPrepareData(record) else {
+            return false
+        }
+        if record.status.container?.health == .unhealthy { return true }
+        guard let exit else { return record.status.state == .starting }
+        if record.status.state == .starting {
+            return exit.code == ContainerExit.killedCode || exit.wasShutDown || isEnding
+        }
+        // Only the port monitor tells that a running task has not listened.
+        return exit.wasOutOfMemory && ports[record.task.id] != nil
+            && wallClock - record.status.timestamp < AgentLimits.conversionTimeout
+    }
+}
+
+extension TaskRecord {
+    /// Whether the program has not listened, and has not shown otherwise that it is up. A passed check does not show
+    /// that for a server: a database answers `pg_isready` at its Unix socket while it imports.
+    fileprivate var hasYetToComeUp: Bool {
+        guard !hasListened, status.container?.listeningPorts.isEmpty != false else { return false }
+        let isServer: Bool = task.spec.container.runsDatabaseServer || !imagePorts.isEmpty
+        return status.state == .starting || status.state == .running && isServer
     }
 }
 
@@ -45,6 +73,8 @@ extension TaskStatus {
 }
 
 extension ClusterTask {
+    var isOfFirstVersion: Bool { serviceVersion <= 1 }
+
     /// Whether the task can write to files that outlast it. An anonymous volume counts once it is known to have data.
     var hasWritableData: Bool {
         let readOnly = spec.container.mounts.filter(\.readOnly).map(\.target.pathNames)

@@ -133,6 +133,9 @@ public struct Agent: Sendable {
             return record.phase == .ended
                 ? [] : onExited(record.task.id, exit, now: now, wallClock: wallClock)
         case .unstarted, .none:
+            if killsSetUp(of: record, nil, wallClock: wallClock) {
+                record.status.container?.findings.insert(.killedSetUp)
+            }
             switch record.phase {
             case .accepted, .preparing, .prepared: record.beginAnew(at: wallClock)
             case .starting where container == .unstarted: record.beginAnew(at: wallClock)
@@ -389,8 +392,8 @@ public struct Agent: Sendable {
         wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .running else { return [] }
-        let isConverting = exitCode != 0 && mayConvertData(record)
-        health[id]?.onResult(exitCode: exitCode, mayConvertData: isConverting, now: now)
+        let isPreparing = exitCode != 0 && mayPrepareData(record)
+        health[id]?.onResult(exitCode: exitCode, mayPrepareData: isPreparing, now: now)
         if health[id]?.isLate == true { return onFindings(id, .lateStart) }
         guard let state = health[id]?.state, var container = record.status.container, container.health != state else {
             return []
@@ -462,6 +465,7 @@ public struct Agent: Sendable {
             status.setError(record.status.unquotedError, quoting: record.status.quote)
             if status.error.isEmpty { status.error = "stopped while \(record.status.message)" }
         }
+        if killsSetUp(of: record, exit, wallClock: wallClock) { status.container?.findings.insert(.killedSetUp) }
         if exit.outlastedGrace { status.noteKill(afterGraceOf: record.task) }
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }

@@ -31,6 +31,8 @@ public struct ContainerExit: Hashable, Sendable {
 
     /// The exit code used when the exit was not observed, as in Docker.
     public static let unknownCode: Int32 = 255
+    /// The exit code after SIGKILL.
+    static let killedCode: Int32 = 137
 }
 
 /// The state in which a restarted daemon finds a container.

@@ -17,8 +17,10 @@ public struct HealthMonitor: Hashable, Sendable {
     private let startInterval: Duration?
     private let retries: Int
     private let startPeriodEnd: Instant
-    /// The end of the time in which ``onResult(exitCode:mayConvertData:now:)`` excuses failures.
-    private var conversionEnd: Instant?
+    /// The end of the time in which ``onResult(exitCode:mayPrepareData:now:)`` excuses failures.
+    private let conversionEnd: Instant
+    /// False from the first result after that time.
+    private(set) var hasExcuseLeft: Bool = true
     /// Failures of a starting container count only from this time on.
     private var countsAt: Instant
     /// Consecutive failures.
@@ -63,14 +65,12 @@ public struct HealthMonitor: Hashable, Sendable {
     /// Whether the container would be unhealthy if no failure had been excused.
     var isLate: Bool { state == .starting && failures + excusedFailures >= retries }
 
-    /// The program listens at a port, so it is past any conversion of its data.
-    mutating func onListening() { conversionEnd = nil }
-
     /// Handles the check's exit code, which is nil if the check could not run or timed out.
     ///
-    /// - Parameter mayConvertData: whether failures count only once the program has listened, or has had its time.
-    public mutating func onResult(exitCode: Int32?, mayConvertData: Bool = false, now: Instant) {
-        let isExcused = mayConvertData && now < conversionEnd ?? now
+    /// - Parameter mayPrepareData: whether a failure counts only once the program has had its time.
+    public mutating func onResult(exitCode: Int32?, mayPrepareData: Bool = false, now: Instant) {
+        hasExcuseLeft = now < conversionEnd
+        let isExcused = mayPrepareData && hasExcuseLeft
         let effort = probingSince.map { now - $0 } ?? .zero
         probingSince = nil
         if exitCode == 0 {
@@ -78,7 +78,7 @@ public struct HealthMonitor: Hashable, Sendable {
             state = .healthy
         } else if state != .starting || now >= countsAt {
             countsAt = now + interval
-            if isExcused, state == .starting { excusedFailures += 1 } else { failures += 1 }
+            if isExcused { excusedFailures += 1 } else { failures += 1 }
             if failures >= retries { state = .unhealthy }
         }
         nextProbeAt = now + pause(after: effort, now: now)

@@ -23,7 +23,7 @@ public enum AgentLimits {
     public static let healthTimeoutSeconds = 30
     public static let healthStartIntervalSeconds = 5
     public static let healthRetries = 3
-    /// How long failed health checks do not count against a task that may be converting its data.
+    /// How long failed health checks do not count against a task that may be importing or converting its data.
     static let conversionTimeout = Duration.seconds(600)
     /// Delay before the first health or readiness probe; doubles until a probe succeeds.
     public static let firstProbePause = Duration.milliseconds(100)

@@ -68,6 +68,7 @@ extension TaskFacts {
         (error, message) = (status.Err.map(TerminalText.line) ?? "", TerminalText.line(status.Message ?? ""))
         (cause, isCanary, isReady) = (status.knownCause, task.Canary == true, status.ContainerStatus?.Ready)
         listeningPorts = status.ContainerStatus?.ListeningPorts
+        findings = TaskFindings(names: status.ContainerStatus?.Findings ?? [])
         if let text = status.ContainerStatus?.Health { health = .known(text) ?? .starting }
         (createdAt, since) = (Timestamp(rfc3339: task.CreatedAt), status.Timestamp.flatMap { Timestamp(rfc3339: $0) })
     }

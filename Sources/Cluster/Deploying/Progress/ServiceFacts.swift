@@ -107,6 +107,7 @@ public struct TaskFacts: Hashable, Sendable {
     public var message = ""
     public var cause: Cause?
     public var health = HealthState.none
+    public var findings: TaskFindings = []
     /// Nil without a readiness probe.
     public var isReady: Bool?
     /// See ``ClusterTask/measuredPorts``.

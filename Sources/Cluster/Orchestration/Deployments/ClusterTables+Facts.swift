@@ -101,6 +101,7 @@ extension TaskFacts {
         (state, desiredState, isCanary) = (status.state, task.shownDesiredState, task.isCanary)
         (message, cause) = (status.message, status.knownCause)
         listeningPorts = task.measuredPorts
+        findings = status.findings
         (health, isReady) = (status.container?.health ?? .none, status.container?.isReady)
         (createdAt, since) = (task.meta.createdAt, status.stateSince)
     }

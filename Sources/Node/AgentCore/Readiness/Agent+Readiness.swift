@@ -9,7 +9,10 @@ extension Agent {
     public mutating func onPorts(
         _ id: TaskID, _ open: Set<UInt16>?, local: [UInt16: String] = [:], now: Instant, wallClock: Timestamp
     ) -> [Directive] {
-        if open?.isEmpty == false || !local.isEmpty { health[id]?.onListening() }
+        // The images of MongoDB and ClickHouse import their first data through a server on the loopback address.
+        if open?.isEmpty == false || !local.isEmpty && records[id]?.task.isOfFirstVersion == false {
+            records[id]?.hasListened = true
+        }
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
         ports[id]?.onScan(open, local: local, now: now)
         if ports[id]?.hasRequest == true, case let listen = dependenciesListen(record.task) {
