@@ -34,12 +34,10 @@ extension BackupRequests {
 
     /// The nodes' present binds. Without a kit, and for the preview of `kit create`, the scope is that of a new one.
     private func surveyed() async -> (scope: KitScope, faults: [String]) {
-        var (scope, faults) = (tables.kitScope, [String]())
-        do { (scope, faults) = try await port.surveyBinds() } catch {
-            faults = ["new binds may be missing here: \(error)"]
+        let isPreview: Bool = tables.cluster?.kit == nil || query.flag("size")
+        do { return try await port.surveyBinds(isPreview: isPreview) } catch {
+            return (isPreview ? tables.newKitScope : tables.kitScope, ["new binds may be missing here: \(error)"])
         }
-        if tables.cluster?.kit == nil || query.flag("size") { scope.isAutomatic = true }
-        return (scope, faults)
     }
 
     func choose(isIncluded: Bool) async throws -> Response {
@@ -68,7 +66,7 @@ extension BackupRequests {
         let places = await coveredPlaces(scope)
         var answer = Docker.Coverage()
         answer.Items = places.map { Docker.Coverage.Item($0.data, on: $0.node, tables) }
-        answer.Warnings = faults + tables.bindWarnings(places.map(\.data), scope)
+        answer.Warnings = faults + places.map(\.data).undecidedWarning + tables.bindWarnings(places.map(\.data), scope)
         guard query.flag("size") else { return answer }
         let asked = Dictionary(grouping: places.filter { $0.data.cover == .kit }, by: \.node.id)
         let nodes = asked.keys.sorted().compactMap { tables.nodes[$0] }
@@ -124,6 +122,11 @@ extension BackupRequests {
         let (scope, unlisted) = await surveyed()
         let places = await coveredPlaces(scope)
         answer.Warnings += unlisted + tables.bindWarnings(places.map(\.data), scope)
+        answer.Problems += tables.undecidedData(scope).map { node, data, gap in
+            let yes: String = gap.takesYes ? "\(Remedy.includeInKit(data.name)) or " : ""
+            return "\(data.name) on \(node.hostname) is in no backup, and \(gap.rawValue). "
+                + "Run \(yes)\(Remedy.excludeFromKit(data.name))"
+        }
         for (node, data) in places {
             var (item, name) = (Docker.Coverage.Item(data, on: node, tables), data.name)
             if case .inside(let outer) = data.cover { name = outer }

@@ -105,7 +105,7 @@ extension BackupRequests {
         let added = try await add(file.Repository, isOfKit: true, hints: hints)
         try await api.write { tables in
             var stored = try Self.cluster(of: tables, with: file)
-            stored.kitScope.isAutomatic = StoredFeature.refusal(of: [.kitScope], in: tables) == nil
+            stored.kitScope = tables.newKitScope
             if tables.cluster?.kit == nil { stored.kit?.status.dueAt = api.cluster.now() }
             return [.update(.cluster(stored), bySpec: false)]
         }

@@ -33,21 +33,4 @@ extension Advice {
             return advice
         }
     }
-
-    static func unsavedData(in tables: ClusterTables) -> [Advice] {
-        Dictionary(grouping: tables.undecidedData(tables.kitScope), by: \.data.name).map { name, places in
-            let nodes = places.map(\.node.hostname).sorted().joined(separator: ", ")
-            let users = Set(places.flatMap(\.data.users)).sorted().joined(separator: ", ")
-            var advice = Advice(kind: .unsavedData, subject: name, summary: "\(name) on \(nodes) is in no backup")
-            advice.details = ["It is used by \(users), and \(places[0].gap.rawValue)."]
-            if places[0].gap.takesYes {
-                advice.remedies = [Docker.Remedy("Back it up", .includeInKit, name)]
-            }
-            advice.remedies.append(Docker.Remedy("If it needs no backup", .excludeFromKit, name))
-            // The details must not tell a stack's users of other stacks.
-            let stacks = Set(places.flatMap(\.data.services).map(\.spec.stack))
-            if stacks.count == 1, places.allSatisfy(\.data.containers.isEmpty) { advice.stack = stacks.first ?? nil }
-            return advice
-        }
-    }
 }

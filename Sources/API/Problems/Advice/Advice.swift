@@ -38,7 +38,6 @@ package struct Advice: Hashable, Sendable {
         case twinWriters = "twin-writers"
         case twoManagers = "two-managers"
         case unheardNode = "unheard-node"
-        case unsavedData = "unsaved-data"
         case unusedPort = "unused-port"
     }
 
@@ -59,7 +58,7 @@ package struct Advice: Hashable, Sendable {
     package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
-            unsavedData(in: tables), noBackup(in: tables), newerImages(in: tables),
+            noBackup(in: tables), newerImages(in: tables),
             skippedRuns(in: tables, now: now), unusedPorts(in: tables), lostMachine(in: tables, now: now),
             otherFolders(in: tables), flawedBackups(in: tables),
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),

@@ -15,6 +15,7 @@ package struct Problem: Hashable, Sendable {
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
         case dataLost, mountMissing, secondServer
+        case unsavedData
         case condition(NodeCondition.Kind)
 
         /// The names are part of the API and of the metrics.
@@ -47,6 +48,7 @@ package struct Problem: Hashable, Sendable {
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
             case .dataLost: "data-lost"
+            case .unsavedData: "unsaved-data"
             case .tunMissing: "tun-missing"
             case .mountMissing: "mount-missing"
             case .secondServer: "second-server"

@@ -25,6 +25,7 @@ enum ProblemLimits {
     /// How long a kill for memory, and an automatic rollback, stay in the list.
     static let memoryKillRetention = Duration.seconds(3600)
     static let rollbackRetention = Duration.seconds(86_400)
+    static let killedSetUpRetention: Duration = .seconds(86_400)
     /// How long a single crash stays among the advice.
     static let crashRetention = Duration.seconds(3600)
     /// Unreported runs for one commit, about 15 minutes: a commit often arrives before CI has pushed its image.

@@ -23,7 +23,7 @@ extension ProblemSurvey {
             if !tables.isStopped(service) {
                 found += service.spec.mode.isJob ? ofJob(service) : ofService(service, statuses)
             }
-            if let loss = dataLoss(of: service) { found.append(loss) }
+            if let loss = dataLoss(of: service) ?? killedSetUp(of: service) { found.append(loss) }
         }
         let explained = Set(found.filter { $0.id.kind == .updateFailed }.map(\.stack))
         found += ofRoutes(besides: found)

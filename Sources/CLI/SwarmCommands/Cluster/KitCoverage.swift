@@ -11,7 +11,8 @@ struct KitCheck: EngineCommand {
         commandName: "check", abstract: "Show what would be lost with all machines now",
         discussion: """
             Lists the state, images, shipped files, volumes and binds with the age of their backups. Exits with 1 if \
-            a backup is missing, stale or incomplete, or if FILE does not open the newest one.
+            a backup is missing, stale or incomplete, if data waits for `kit include` or `kit exclude`, or if FILE does \
+            not open the newest backup.
 
             EXAMPLES
               swarmctl kit check

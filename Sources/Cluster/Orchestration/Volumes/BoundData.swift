@@ -8,6 +8,8 @@ private struct BoundData {
     let name: String
     let source: BoundSource?
     let isIncluded: Bool
+    /// See ``KitScope/savesAbsoluteBinds``.
+    let savesAbsoluteBinds: Bool
     var uses: [DataUse] = []
     var containers: [SurveyedContainer] = []
     var stack = ""
@@ -39,14 +41,23 @@ private struct BoundData {
             // Services that were last changed before 0.8.0 have no marks.
             return use.isMarked(ServiceSpec.relativeBindsLabel)
                 || isInProject(spec.labels[ServiceSpec.folderLabel] ?? "")
-                || isWritten && spec.task.container.hasDatabaseFiles(at: use.target)
+                || isWritten && (spec.task.container.hasDatabaseFiles(at: use.target) || isDefaultIfWritten)
         }
+    }
+
+    /// Whether any writer makes it data that needs no yes. A project's own folder has its code and often its keys.
+    private var isDefaultIfWritten: Bool {
+        guard savesAbsoluteBinds, CoveredData.mayHoldData(name) else { return false }
+        let projects: [String] =
+            uses.compactMap { $0.service.spec.labels[ServiceSpec.folderLabel] } + containers.map(\.project)
+        return !projects.contains { ($0 + "/").hasPrefix(name + "/") }
     }
 
     /// Whether it needs no yes. That lasts when a client without marks deploys the service.
     var isDefault: Bool {
         isDefaultOfService || source?.limitBytes == limitBytes || !name.hasPrefix("/")
             || containers.contains { $0.databases.contains(name) || isInProject($0.project) }
+            || containers.contains { $0.written.contains(name) && !$0.isRemovedAtEnd } && isDefaultIfWritten
     }
 
     var isWanted: Bool { isLeft || hasYes || isDefault }
@@ -171,7 +182,10 @@ extension ClusterTables {
         var all: [String: BoundData] = [:]
         func change(_ name: String, _ body: (inout BoundData) -> Void) {
             var data =
-                all[name] ?? BoundData(name: name, source: survey[name], isIncluded: scope.included.contains(name))
+                all[name]
+                ?? BoundData(
+                    name: name, source: survey[name], isIncluded: scope.included.contains(name),
+                    savesAbsoluteBinds: scope.savesAbsoluteBinds)
             body(&data)
             all[name] = data
         }

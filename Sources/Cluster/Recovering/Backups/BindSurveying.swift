@@ -18,13 +18,15 @@ public struct BindSurveying: Sendable {
     private let former: BindSurvey
     private let node: Node
     private let tables: ClusterTables
+    private let scope: KitScope
     private let measuresFiles: Bool
     private var asked: [[BoundSource]] = []
 
     /// - Parameter measuresFiles: renew the sizes of all that the state may hold. Other sizes stay as first measured.
-    public init(_ node: Node, in tables: ClusterTables, measuresFiles: Bool) {
+    public init(_ node: Node, in tables: ClusterTables, scope: KitScope, measuresFiles: Bool) {
         (self.node, self.tables, self.measuresFiles) = (node, tables, measuresFiles)
-        former = tables.kitScope.survey(of: node.id) ?? .blank
+        self.scope = scope
+        former = scope.survey(of: node.id) ?? .blank
         survey = former
         survey.node = node.id
     }
@@ -33,8 +35,8 @@ public struct BindSurveying: Sendable {
     public mutating func nextQuestion() -> BindSurvey? {
         var (known, question) = (former, BindSurvey())
         known.containers = survey.containers
-        let earlier = [former] + tables.kitScope.surveys.filter { tables.nodes[$0.node] == nil }
-        question.sources = tables.sources(toSurvey: node, after: known, tables.kitScope).map { source in
+        let earlier = [former] + scope.surveys.filter { tables.nodes[$0.node] == nil }
+        question.sources = tables.sources(toSurvey: node, after: known, scope).map { source in
             var source = source
             let last = earlier.compactMap { $0[source.name] }.first { $0.limitBytes == source.limitBytes }
             let mayBeSealed = last?.kind == .file || source.limitBytes == KitScope.sealedBytes
@@ -56,6 +58,9 @@ public struct BindSurveying: Sendable {
                 $0 == $0.plainPath && !$0.contains("\0") || (try? VolumeName.check($0)) != nil
             }
         }
+        for index in survey.containers.indices where !scope.savesAbsoluteBinds {
+            survey.containers[index].isRemovedAtEnd = false
+        }
         survey.sources = (asked.last ?? []).map { question in
             var (source, found, last) = (question, answer[question.name] ?? question, former[question.name])
             // The backup of a source that has vanished must fail, and not just end.
@@ -69,9 +74,17 @@ public struct BindSurveying: Sendable {
 }
 
 extension ClusterTables {
-    /// The scope with these surveys in place of their nodes' earlier ones.
-    public func kitScope(with surveys: [BindSurvey], now: Timestamp) throws(Failure) -> KitScope {
+    /// The scope after `kit create`, with all defaults that the nodes can store.
+    public var newKitScope: KitScope {
         var scope = kitScope
+        scope.isAutomatic = StoredFeature.refusal(of: [.kitScope], in: self) == nil
+        if StoredFeature.refusal(of: [.absoluteBinds], in: self) == nil { scope.savesAbsoluteBinds = true }
+        return scope
+    }
+
+    /// The scope with these surveys in place of their nodes' earlier ones.
+    public func kitScope(_ former: KitScope, with surveys: [BindSurvey], now: Timestamp) throws(Failure) -> KitScope {
+        var scope = former
         let keepsLost = cluster?.recovery.map { now < $0.startedAt + BindSurveying.lostRetention } ?? false
         let others = scope.surveys.filter { old in
             (keepsLost || nodes[old.node] != nil) && !surveys.contains { $0.node == old.node }

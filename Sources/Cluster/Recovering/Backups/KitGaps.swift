@@ -26,21 +26,14 @@ extension ClusterTables {
     }
 
     public func bindWarnings(_ all: [CoveredData], _ scope: KitScope) -> [String] {
-        let open = all.filter { if case .open = $0.cover { true } else { false } }.map(\.name)
         let decided = all.map(\.name) + kitScope.excluded
         let read = services.sorted.flatMap { service in
             service.spec.task.container.mounts.filter {
                 $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
             }.compactMap(\.dataPath)
         }.filter { path in !decided.contains { (path + "/").hasPrefix($0 + "/") } }
-        let choice = "decide with \(Remedy.includeInKit("PATH")) or"
-        let lists = [
-            (open, "these binds are NOT backed up; \(choice)"),
-            (read, "these binds are read-only and not backed up; \(choice)"),
-        ]
-        return lists.filter { !$0.0.isEmpty }.map { paths, text in
-            "\(text) \(Remedy.excludeFromKit("PATH")): " + Set(paths).sorted().joined(separator: ", ")
-        } + nodes.sorted.flatMap { backupFlaws(on: $0, scope) }.map { "\($0.text). \($0.remedy)" }
+        return choiceWarning("these binds are read-only and not backed up", about: read)
+            + nodes.sorted.flatMap { backupFlaws(on: $0, scope) }.map { "\($0.text). \($0.remedy)" }
     }
 
     /// - Parameter backups: those with the data's name, oldest first.
@@ -109,6 +102,20 @@ extension ClusterTables {
             }
         }
     }
+}
+
+extension [CoveredData] {
+    /// The warning of `kit create` about the data that waits for a yes or no; empty without any.
+    public var undecidedWarning: [String] {
+        let open: [CoveredData] = filter { if case .open = $0.cover { true } else { false } }
+        return choiceWarning("these binds are NOT backed up", about: open.map(\.name))
+    }
+}
+
+private func choiceWarning(_ text: String, about paths: [String]) -> [String] {
+    if paths.isEmpty { return [] }
+    let choice: String = "decide with \(Remedy.includeInKit("PATH")) or \(Remedy.excludeFromKit("PATH"))"
+    return ["\(text); \(choice): " + Set(paths).sorted().joined(separator: ", ")]
 }
 
 extension [BoundTree] {

@@ -22,7 +22,9 @@ struct KitBinds: Sendable {
     let daemon: Daemon
 
     /// Stores the answers while there is a kit. A node that does not answer keeps its last survey.
-    func survey(measuresFiles: Bool) async throws -> (scope: KitScope, faults: [String]) {
+    ///
+    /// - Parameter isPreview: ask as for a new kit, and store nothing.
+    func survey(measuresFiles: Bool, isPreview: Bool = false) async throws -> (scope: KitScope, faults: [String]) {
         guard let manager = daemon.runtime?.manager else {
             throw Failure(.unavailable, "this node is no longer a manager")
         }
@@ -36,9 +38,11 @@ struct KitBinds: Sendable {
                     ]
                 )
             }
-            let (surveys, faults) = await surveys(tables, measuresFiles: measuresFiles)
-            let scope = try tables.kitScope(with: surveys, now: Clock.wallTime)
-            guard var cluster = manager.tables.cluster, cluster.kit != nil, cluster.kitScope != scope else {
+            let isStored: Bool = !isPreview && tables.cluster?.kit != nil
+            let asked: KitScope = isStored ? tables.kitScope : tables.newKitScope
+            let (surveys, faults) = await surveys(tables, asked, measuresFiles: measuresFiles)
+            let scope = try tables.kitScope(asked, with: surveys, now: Clock.wallTime)
+            guard isStored, var cluster = manager.tables.cluster, cluster.kit != nil, cluster.kitScope != scope else {
                 return (scope, faults)
             }
             // The answers are outdated after a user's choice, or another survey.
@@ -53,10 +57,12 @@ struct KitBinds: Sendable {
         throw Failure(.conflict, "the cluster kept changing while the nodes listed their binds: try again")
     }
 
-    private func surveys(_ tables: ClusterTables, measuresFiles: Bool) async -> ([BindSurvey], faults: [String]) {
+    private func surveys(_ tables: ClusterTables, _ scope: KitScope, measuresFiles: Bool) async -> (
+        [BindSurvey], faults: [String]
+    ) {
         let ready = tables.nodes.sorted.filter { $0.status.state == .ready }
         let results = await ready.concurrentMap { node -> Result<BindSurvey, Failure> in
-            do { return .success(try await survey(node, tables, measuresFiles: measuresFiles)) } catch {
+            do { return .success(try await survey(node, tables, scope, measuresFiles: measuresFiles)) } catch {
                 return .failure(Failure(.unavailable, "node \(node.hostname) has not listed its binds: \(error)"))
             }
         }
@@ -70,7 +76,9 @@ struct KitBinds: Sendable {
         return (surveys, faults.sorted())
     }
 
-    private func survey(_ node: Node, _ tables: ClusterTables, measuresFiles: Bool) async throws -> BindSurvey {
+    private func survey(_ node: Node, _ tables: ClusterTables, _ scope: KitScope, measuresFiles: Bool) async throws
+        -> BindSurvey
+    {
         if let state = tables.stateWithFiles(for: node, now: Clock.wallTime), let store = try store(tables) {
             let own = try await store.boundTrees(state).filter { $0.hostname == node.hostname }
             for tree in own.toInstall(besides: []) {
@@ -80,7 +88,7 @@ struct KitBinds: Sendable {
                 { daemon.log.error("node \(node.hostname): \(failure)") }
             }
         }
-        var surveying = BindSurveying(node, in: tables, measuresFiles: measuresFiles)
+        var surveying = BindSurveying(node, in: tables, scope: scope, measuresFiles: measuresFiles)
         while let question = surveying.nextQuestion() {
             let answer = try await calling(node, Self.surveyTimeout) {
                 try await $0.ask(NodeCalls.surveyBinds, question, options: $1)

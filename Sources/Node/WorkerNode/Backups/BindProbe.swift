@@ -53,6 +53,7 @@ final class BindProbe: Sendable {
             if mount.readOnly { container.readOnly.append(path) } else { container.written.append(path) }
             if !mount.readOnly, plain.spec.hasDatabaseFiles(at: mount.target) { container.databases.append(path) }
         }
+        container.isRemovedAtEnd = plain.isRemovedAtEnd
         if plain.isRemovedAtEnd { return container.written.isEmpty ? nil : container }
         // Compose passes an anonymous volume on by its name, so only the catalog tells.
         let claims = tasks.volumes.claims[plain.user.id]?.claims ?? []
