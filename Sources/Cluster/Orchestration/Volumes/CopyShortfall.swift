@@ -35,11 +35,20 @@ extension ClusterTables {
             // Nodes before 0.5.0 do not report their clocks.
             return nodes[transfer.source].flatMap { $0.status.since - dataTime > limit ? .tooOld : nil }
         }
-        if copy.stage == .final || sender.run != 0 && copy.lastOfRun == sender.run { return nil }
+        if copy.isLast(of: sender) { return nil }
         if !isMutant("STALE_TAKEOVER"), sender.hasEnded || sender.idleSince.map({ $0 > dataTime }) == true {
             return .lastWrites
         }
         return sender.overdueAt.flatMap { $0 - dataTime > limit ? .tooOld : nil }
+    }
+
+    /// Whether the source's tasks may have written after the moment of the copy that takes over. False while older
+    /// nodes cannot store that.
+    func mayLackWrites(_ takeover: VolumeTransfer) -> Bool {
+        guard let copy = nodes[takeover.target]?.copy(for: takeover), !copy.isLast(of: takeover.sender) else {
+            return false
+        }
+        return StoredFeature.refusal(of: [.takeoverLoss], in: self) == nil
     }
 
     /// The bindings of the slots that follow the transfer.
@@ -68,6 +77,13 @@ extension ClusterTables {
             let bound = named.isEmpty ? all.filter { $0.identity.lineage == identity.lineage } : named
             return bound.contains { !identity.continues($0.identity) }
         }
+    }
+}
+
+extension VolumeCopy {
+    /// Whether the source made this refresh after its tasks had ended for good.
+    fileprivate func isLast(of sender: SenderStatus?) -> Bool {
+        stage == .final || lastOfRun != 0 && lastOfRun == sender?.run
     }
 }
 

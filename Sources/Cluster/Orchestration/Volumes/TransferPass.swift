@@ -32,8 +32,11 @@ struct TransferPass {
         outcome = Outcome()
         let source = tables.nodes[id].map { (node: $0, residents: Residents(of: $0, tables)) }
         for transfer in transfers where transfer.source == id {
-            let next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)?
+            var next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)?
                 .storableFault(in: tables)
+            if let taken = next, taken.phase == .takenOver, transfer.phase.isSending {
+                next?.mayLackWrites = tables.mayLackWrites(taken)
+            }
             if next != transfer { transfers = transfers.compactMap { $0.id == transfer.id ? next : $0 } }
         }
         if let (node, residents) = source, node.isHeard {

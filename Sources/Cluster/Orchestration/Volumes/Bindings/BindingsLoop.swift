@@ -48,6 +48,7 @@ public struct BindingsLoop: ControlLoop {
                 losses.note(pass.lost, replacedBy: service.volumeBindings)
                 if tables.handsOnVolumes(service) { losses.noteFirstWrites(besides: service.volumeBindings) }
                 losses.noteUnreportedWrites()
+                losses.noteTakeovers()
                 if pass.names.contains(where: { known.index.byName[$0]?.contains(where: \.isOffered) == true }) {
                     checkedFormat = nil
                 }

@@ -116,9 +116,26 @@ struct DataLosses {
         }
     }
 
+    /// Notes the standby copies that have taken over without the last writes.
+    mutating func noteTakeovers() {
+        for transfer in tables.transfers where transfer.mayLackWrites {
+            let bindings = service.volumeBindings.filter { binding in
+                transfer.volumes.contains(binding.volume)
+                    && transfer.slots.contains(.init(service: service.id, number: binding.slot))
+            }
+            for binding in bindings {
+                note(
+                    binding.volume, of: binding.slot, on: transfer.source, since: transfer.since,
+                    dataTime: transfer.dataTime)
+            }
+        }
+    }
+
     /// - Parameter since: an entry from this time on is about the same loss. Nil for a loss that is noted only once,
     ///   with a change of the bindings.
-    private mutating func note(_ volume: String, of slot: UInt64, on node: NodeID, since: Timestamp? = nil) {
+    private mutating func note(
+        _ volume: String, of slot: UInt64, on node: NodeID, since: Timestamp? = nil, dataTime: Timestamp? = nil
+    ) {
         let recent = since.map { since in all.filter { $0.time >= since } } ?? []
         guard recent.count < OrchestrationLimits.dataLossesPerService,
             !recent.contains(where: { $0.slot == slot && $0.volume == volume }),
@@ -128,7 +145,9 @@ struct DataLosses {
         for case .node(let removed) in changes.compactMap(\.before) where removed.id == node {
             hostname = removed.hostname
         }
-        all.append(DataLoss(slot: slot, volume: volume, hostname: hostname, time: max(now, since ?? now)))
+        var loss = DataLoss(slot: slot, volume: volume, hostname: hostname, time: max(now, since ?? now))
+        loss.dataTime = dataTime
+        all.append(loss)
         all = all.suffix(OrchestrationLimits.dataLossesPerService)
     }
 }
@@ -138,6 +157,12 @@ extension Service {
     public func recentLosses(at now: Timestamp) -> [(time: Timestamp, text: String)] {
         dataLosses.filter { now - $0.time < OrchestrationLimits.dataLossRetention }.map { loss in
             let place = loss.hostname.isEmpty ? "a removed node" : "node \(loss.hostname)"
+            if let dataTime = loss.dataTime {
+                let text =
+                    "\(spec.name).\(loss.slot) has gone on with the standby copy of volume \(loss.volume), which has the "
+                    + "data of \(dataTime.rfc3339), and lacks what was written on \(place) after that"
+                return (loss.time, text)
+            }
             let data =
                 loss.isUnreported
                 ? "whatever it may have written to its \(loss.isFolder ? "bound folder" : "anonymous volume") at \(loss.volume)"
