@@ -187,6 +187,7 @@ extension Node {
             guard var description else { return nil }
             (description.overlayKey, description.overlayEndpoint, description.certificate) = ([], "", nil)
             (description.agentPort, description.volumes) = (nil, nil)
+            description.oldCopies = []
             (description.frontDoor.failingRoutes, description.frontDoor.refusingRoutes) = ([], [])
             return description
         }

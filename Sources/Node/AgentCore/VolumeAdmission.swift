@@ -54,7 +54,9 @@ public enum VolumeAdmission: Hashable, Sendable {
             return name
         }
         let kept = volumes.filter { volume in
-            guard let data = volume.data, let handover = chosen.handovers.last else { return false }
+            guard let data = volume.data, data.expiresAt == nil, let handover = chosen.handovers.last else {
+                return false
+            }
             return data.identity == chosen || data.asideOf == name && data.identity.after(handover) == chosen
         }
         return kept.count == 1 ? kept.first?.name : nil

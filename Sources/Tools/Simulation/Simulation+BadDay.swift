@@ -97,6 +97,7 @@ extension Simulation {
         if let source {
             let name = source.volume.name
             for folder in folders(on: source.node.id)
+                + [agent(source.node.id)?.volumes.oldCopies[name]].compactMap(\.self)
             where folder.identity == source.volume.data?.identity
                 && [folder.volume.name, folder.volume.data?.asideOf].contains(name)
             {

@@ -145,7 +145,7 @@ extension Simulation {
     /// Notes the losses that `status` has begun to name. For a protected volume, that excuses nothing.
     private func noteLosses(of service: Service, since before: Service) {
         let spec = service.spec
-        for loss in service.dataLosses where !before.dataLosses.contains(loss) {
+        for loss in service.dataLosses where !before.dataLosses.contains(loss) && loss.dataTime == nil {
             trace("status: \(spec.name).\(loss.slot) goes on without \(loss.volume)")
             guard !spec.mode.isJob, !spec.task.isServer, !spec.isSticky, spec.standbyInterval == nil else { continue }
             for mount in spec.task.dataMounts(ofSlot: loss.slot)
@@ -261,7 +261,19 @@ extension Simulation {
         if coverage.value[Interest.metLimitOfRestore] > before { trace("that is within the limit of a restore") }
     }
 
-    /// - Parameter transfer: the one whose order deletes the folder; nil if the node overwrites it.
+    /// Checks by the node's disk alone that a transfer has deleted no written data. No late report excuses that.
+    func checkOldCopy(of folder: SimulatedVolumes.Folder, on agent: SimulatedAgent) {
+        guard folder.isComplete, !folder.content.writes.isEmpty, agent.fullDisk == nil else { return }
+        do throws(Violation) {
+            try dataChecker.checkOldCopy(
+                of: folder.content, at: "\(folder.volume.name) on \(agent.description.hostname)",
+                among: agent.volumes.oldCopies.values.map(\.content))
+        } catch { fail(error) }
+    }
+
+    /// Checks the leader's decision to do without a folder. Old copies expire, and so justify none.
+    ///
+    /// - Parameter transfer: the one whose order ends the folder; nil if the node overwrites it.
     func checkRemoval(of folder: SimulatedVolumes.Folder, on agent: SimulatedAgent, by transfer: TransferID?) {
         guard folder.isComplete, !folder.content.writes.isEmpty else { return }
         let place = "\(folder.volume.name) on \(agent.description.hostname)"
@@ -270,7 +282,7 @@ extension Simulation {
         func wasReported(on node: NodeID) -> Bool {
             origins(in: decision?.tables.nodes[node]?.description?.volumes ?? []).contains(folder.content.origin)
         }
-        // Data counts if the managers had not heard of its loss.
+        // The leader can decide only by reports. `checkOldCopy` covers the data whose loss it had not heard of.
         let others = Set(agents.map(\.id)).union(facts.lost.keys).map { node in
             (wasReported(on: node) ? folders(on: node) : self.agent(node)?.volumes.sorted.filter(\.isComplete) ?? [])
                 .map(\.content)

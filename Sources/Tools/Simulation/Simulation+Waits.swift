@@ -150,6 +150,7 @@ extension Simulation {
     private func isMissing(_ chosen: VolumeBinding, _ tables: ClusterTables) -> Bool {
         guard tables.nodes[chosen.node] != nil else { return true }
         guard let source = chosen.choice?.source, !source.isEmpty else { return false }
+        if agent(chosen.node)?.volumes.oldCopies[source] != nil { return false }
         return agent(chosen.node)?.volumes.sorted.contains { folder in
             guard folder.isComplete, let identity = folder.identity else { return false }
             return identity.continues(chosen.identity)

@@ -36,7 +36,8 @@ package struct VolumeEntry {
     ///   - isForProblems: skip nodes without backups and copies, for requests that are repeated every few seconds.
     ///   - withFolders: add the binds and the anonymous volumes of plain containers that the kit backs up.
     package static func all(
-        in tables: ClusterTables, now: Timestamp, isForProblems: Bool = false, withFolders: Bool = false
+        in tables: ClusterTables, now: Timestamp, isForProblems: Bool = false, withFolders: Bool = false,
+        withOldCopies: Bool = false
     ) -> [VolumeEntry] {
         var transfers: [Place: VolumeTransfer] = [:]
         // The record that holds a former source's volumes must not hide the takeover.
@@ -64,7 +65,8 @@ package struct VolumeEntry {
             let folders = ofKit.filter { withFolders && ($0.name.hasPrefix("/") || survey?[$0.name] != nil) }.map {
                 NodeVolume(name: $0.name, usedAt: .zero)
             }
-            return (tables.ownVolumes(of: node) + mounted + folders).sorted { $0.name < $1.name }.map { volume in
+            let all = tables.ownVolumes(of: node) + mounted + folders + (withOldCopies ? node.oldCopies : [])
+            return all.sorted { $0.name < $1.name }.map { volume in
                 var volume = volume
                 if var status = ofKit.first(where: { $0.name == volume.name })?.status {
                     status.savedAt = [status.savedAt, volume.backup?.savedAt].compactMap { $0 }.max()

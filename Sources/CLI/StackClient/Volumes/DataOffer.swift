@@ -91,7 +91,8 @@ extension Docker.SlotVolume {
 
 extension Docker.SlotCandidate {
     package var summary: String {
-        let kind = self.Kind == .copy ? "standby copy" : self.Kind == .aside ? "aside volume" : "volume"
+        let aside = ExpiresAt == nil ? "aside volume" : "old copy"
+        let kind = self.Kind == .copy ? "standby copy" : self.Kind == .aside ? aside : "volume"
         return switch self.Relation {
         case .same, nil: kind
         case .earlier: kind + ", earlier state"

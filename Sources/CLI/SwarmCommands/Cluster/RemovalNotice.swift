@@ -32,6 +32,7 @@ enum RemovalNotice {
         let names = list.Volumes.filter { volume in
             guard volume.Driver == "local", volume.Options?.isEmpty != false else { return false }
             if volume.Status?.keys.contains("Moved") == true { return false }
+            if volume.Labels?[OwnLabel.expires.name] != nil { return false }
             return mounted.contains(volume.Name) || volume.Labels?[OwnLabel.asideOf.name] != nil
                 || volume.Labels?[OwnLabel.copy.name] == "complete"
         }.map(\.Name).sorted()
@@ -116,7 +117,7 @@ enum RemovalNotice {
         for mount in mounts where mount.NodeID == nil && !takenOver.contains(mount.Service) {
             // A slot that has not run yet goes by names: it waits if only copies and aside volumes are left.
             let holders = mount.Candidates.filter(isUsable).map(\.NodeID)
-            let left = mount.Candidates.filter { $0.NodeID != id }
+            let left = mount.Candidates.filter { $0.NodeID != id && $0.ExpiresAt == nil }
             guard holders == [id], !left.isEmpty else { continue }
             covered.insert(mount.Service)
             lines += choices(left, usable: 0, for: mount, without: node, now: now)
@@ -149,7 +150,7 @@ enum RemovalNotice {
     /// The data of the mount's lineage on other nodes. While there is any, its task does not start empty.
     private static func remains(of mount: Docker.SlotVolume, without node: String) -> [Docker.SlotCandidate] {
         mount.Candidates.filter {
-            $0.NodeID != node && $0.Relation != nil && $0.Relation != .unrelated
+            $0.NodeID != node && $0.ExpiresAt == nil && $0.Relation != nil && $0.Relation != .unrelated
                 && ($0.Kind != .volume || $0.Name == mount.Volume)
         }
     }

@@ -7,7 +7,7 @@ import SwarmClient
 package enum ClusterVolumeListing {
     static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
         let list = try await engine.clusterVolumes(
-            output.quiet ? .stored : .size, try EngineClient.filters(parsing: filter))
+            output.quiet ? .stored : .size, try EngineClient.filters(parsing: filter) + [("old-copies", "1")])
         for warning in list.Warnings { Console.error("WARNING: \(warning)") }
         try Listing(
             columns: [
@@ -24,7 +24,8 @@ package enum ClusterVolumeListing {
                 "Node": volume.Node, "Name": volume.Name, "Reference": "\(volume.Node)/\(volume.Name)",
                 "Size": volume.Size.map(Humanize.size) ?? "", "UsedBy": users(of: volume),
                 "LastBackup": volume.Backup.map { text(of: $0, now: now) } ?? "",
-                "Copy": volume.TransferID.flatMap { transfers[$0] }.map { text(of: $0, now: now) } ?? "",
+                "Copy": volume.TransferID.flatMap { transfers[$0] }.map { text(of: $0, now: now) }
+                    ?? volume.ExpiresAt.map { "old copy, kept until " + LocalTime.text($0, now: now) } ?? "",
                 "Problems": BackupAnswer.withLocalTimes(volume.Problems.joined(separator: "; ")),
             ]
         }

@@ -252,7 +252,10 @@ public struct Dispatcher: Sendable {
     public mutating func onVolumes(
         _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], of node: NodeID, tables: ClusterTables
     ) -> [Directive] {
-        describe(node, tables) { ($0.volumes, $0.removedVolumes) = (volumes, removed) }
+        describe(node, tables) { description in
+            description.setVolumes(volumes)
+            description.removedVolumes = removed
+        }
     }
 
     mutating func onBackups(_ report: NodeBackups, of node: NodeID, tables: ClusterTables) -> [Directive] {

@@ -7,7 +7,7 @@ import Primitives
 struct WithheldFacts {
     private static let features: [StoredFeature] = [.genericResource, .agentPort]
     /// One feature for each version that added to the reports about volumes, oldest first.
-    private static let volumeFeatures: [StoredFeature] = [.nodeVolume, .volumeIdentity, .refreshCount]
+    private static let volumeFeatures: [StoredFeature] = [.nodeVolume, .volumeIdentity, .refreshCount, .oldCopy]
 
     /// Sessions whose agents must register again.
     private var sessions: Set<SessionID> = []
@@ -36,7 +36,8 @@ struct WithheldFacts {
         }
         let report = description.volumes.map { Volumes(present: $0, removed: description.removedVolumes) }
         let stored = report.flatMap { readable($0, of: node, tables) }
-        (description.volumes, description.removedVolumes) = (stored?.present, stored?.removed ?? [])
+        description.setVolumes(stored?.present)
+        description.removedVolumes = stored?.removed ?? []
         description.frontDoor = readable(description.frontDoor, tables)
         // A daemon that has just started has not measured yet, so only heartbeats change the conditions.
         description.conditions = tables.nodes[node]?.description?.conditions ?? []
@@ -59,12 +60,15 @@ struct WithheldFacts {
             removed: Array(report.removed.suffix(ModelLimits.removedVolumesPerNode)))
         for feature in Self.volumeFeatures { volumes[feature]?[node] = nil }
         let isCounted = full.present.contains(where: \.isCounted)
-        let used = Self.volumeFeatures.filter { $0 != .refreshCount || isCounted }
+        let lasting = full.present.filter { $0.data?.expiresAt == nil }
+        let hasOldCopies = lasting.count < full.present.count
+        let used = Self.volumeFeatures.filter { ($0 != .refreshCount || isCounted) && ($0 != .oldCopy || hasOldCopies) }
         guard let awaited = used.first(where: { StoredFeature.refusal(of: [$0], in: tables) != nil })
         else { return full }
         volumes[awaited, default: [:]][node] = full
-        if awaited == .refreshCount { return Volumes(present: full.present.map(\.uncounted), removed: full.removed) }
-        return awaited == .nodeVolume ? nil : Volumes(present: full.present.map(\.forOlderNodes), removed: [])
+        if awaited == .oldCopy { return Volumes(present: lasting, removed: full.removed) }
+        if awaited == .refreshCount { return Volumes(present: lasting.map(\.uncounted), removed: full.removed) }
+        return awaited == .nodeVolume ? nil : Volumes(present: lasting.map(\.forOlderNodes), removed: [])
     }
 
     /// No front door runs before every node can read its status, so nothing has to be kept for later.

@@ -103,7 +103,7 @@ public struct SlotMount: Sendable {
     public func candidates(in tables: ClusterTables) -> [VolumeCandidate] {
         let found = tables.nodes.sorted.flatMap { node -> [VolumeCandidate] in
             let names = [name(on: node), binding?.volume ?? ""].filter { !$0.isEmpty }
-            return node.volumes.filter { volume in
+            return (node.volumes + node.oldCopies).filter { volume in
                 names.contains(volume.name) || names.contains(volume.data?.asideOf ?? "")
                     || binding != nil && volume.data?.identity.lineage == binding?.identity.lineage
             }.compactMap { VolumeCandidate($0, on: node, tables) }

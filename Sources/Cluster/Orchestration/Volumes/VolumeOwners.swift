@@ -139,6 +139,9 @@ extension Node {
     /// The reported volumes and copies, sorted by name.
     package var volumes: [NodeVolume] { description?.volumes ?? [] }
 
+    /// The aside volumes that expire, sorted by name. They count only where a user looks for data, or has chosen it.
+    public var oldCopies: [NodeVolume] { description?.oldCopies ?? [] }
+
     /// The least advanced of the copies that this node reports for the transfer; nil if any is missing.
     public func copy(for transfer: VolumeTransfer) -> VolumeCopy? {
         let copies = transfer.volumes.compactMap { volumes.named($0)?.copy }.filter { $0.transfer == transfer.id }

@@ -59,7 +59,7 @@ struct ControlService: RegistrableRPCService {
             throw Failure(.notFound, "node \(id) is not a member of this cluster")
         }
         let sent = Set(tables.transfers.filter { $0.source == id && $0.phase.isSending }.flatMap(\.volumes))
-        return (node.description?.volumes ?? [])
+        return ((node.description?.volumes ?? []) + node.oldCopies)
             .filter {
                 sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty || tables.isLastResort($0)
                     || tables.isBound($0.name, on: id)

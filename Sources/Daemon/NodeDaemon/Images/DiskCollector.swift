@@ -51,6 +51,7 @@ actor DiskCollector {
                 if !Task.isCancelled { log.warning("images may exceed --image-limit: \(error)") }
             }
             machine.keptLogs.trim()
+            await machine.nodeVolumes.relieveDisk()
             await check()
             try await PollTimer.wait(Self.checkInterval)
         }

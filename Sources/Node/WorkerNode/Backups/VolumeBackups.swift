@@ -351,6 +351,7 @@ public final class VolumeBackups: Sendable {
         let existing = try volumes.folders.find(name)
         if let existing, !order.replacesCopy || volumes.catalog.copy(of: name) == nil { try checkReplaceable(existing) }
         let restic = try restic(order.repository)
+        try await volumes.makeRoom(forBytes: order.bytes)
         let room = RestoreRoom(bytes: order.bytes, hostname: hostname) { [path = volumes.folders.path] in
             try DiskRoom(at: path).usableBytes
         }

@@ -146,14 +146,15 @@ extension NodeVolumes {
         }
     }
 
-    /// Removes expired abandoned volumes at intervals, until cancelled.
+    /// Removes expired abandoned volumes and old copies at intervals, until cancelled.
     ///
     /// - Parameter wanted: asks the managers for the node's volumes that services name or wait for.
     public func expireAbandoned(sparing wanted: @Sendable () async throws -> [String]) async {
         while (try? await Clock.sleep(for: VolumeLimits.abandonedInterval)) != nil {
-            do { try await removeAbandoned(sparing: wanted) } catch {
-                log.info("the volumes of removed services stay for now: \(error)")
-            }
+            do {
+                try await removeAbandoned(sparing: wanted)
+                try await removeExpired(sparing: wanted)
+            } catch { log.info("old copies and the volumes of removed services stay for now: \(error)") }
         }
     }
 

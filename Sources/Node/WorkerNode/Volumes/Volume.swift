@@ -30,7 +30,8 @@ extension Volume {
 
     /// The labels except for those that make it anonymous, a slot's, or an aside volume.
     var userLabels: [String: String] {
-        let own = Array((slot?.labels ?? [:]).keys) + [VolumeName.anonymousLabel, VolumeFolders.asideLabel]
+        let ofAside = [VolumeFolders.asideLabel, VolumeFolders.expiryLabel]
+        let own = Array((slot?.labels ?? [:]).keys) + [VolumeName.anonymousLabel] + ofAside
         return definition.labels.filter { !own.contains($0.key) }
     }
 }

@@ -13,6 +13,8 @@ final class VolumeCatalog: Sendable {
         var slots: [String: (slot: VolumeSlot, created: Timestamp)] = [:]
         /// The volumes that are being handed over to another node.
         var locked: Set<String> = []
+        /// When each old copy expires.
+        var expiries: [String: Timestamp] = [:]
         /// A cache, built from `volumes` on demand.
         var list: [NodeVolume]?
     }
@@ -68,6 +70,14 @@ final class VolumeCatalog: Sendable {
         }
         return Dictionary(all, uniquingKeysWith: +)
     }
+
+    /// The names of the old copies, the first to expire first.
+    var oldCopies: [String] {
+        known.withLock { $0.expiries }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }.map(\.key)
+    }
+
+    /// Nil unless the volume is an old copy.
+    func expiry(of name: String) -> Timestamp? { known.withLock { $0.expiries[name] } }
 
     var lockedNames: [String] { known.withLock { $0.locked.sorted() } }
     func isLocked(_ name: String) -> Bool { known.withLock { $0.locked.contains(name) } }
@@ -132,6 +142,7 @@ final class VolumeCatalog: Sendable {
     func remove(_ name: String) {
         known.withLock { known in
             known.slots[name] = nil
+            known.expiries[name] = nil
             known.locked.remove(name)
             if known.volumes.removeValue(forKey: name) != nil { known.list = nil }
         }
@@ -146,6 +157,7 @@ final class VolumeCatalog: Sendable {
             entry.stack = volume.definition.labels[ClusterTask.stackLabel] ?? ""
             entry.copy = copy ?? entry.copy
             if let slot = volume.slot { known.slots[volume.name] = (slot, volume.created ?? .zero) }
+            known.expiries[volume.name] = volume.expiresAt
             known.volumes[volume.name] = entry
             known.list = nil
         }

@@ -209,8 +209,12 @@ extension VolumeFolders {
 
     /// The label of a volume that is kept aside: its former name.
     static let asideLabel = OwnLabel.asideOf.name
+    /// The label of an old copy: when it expires, in RFC 3339.
+    static let expiryLabel: String = OwnLabel.expires.name
 
-    static func asidePrefix(of name: String) -> String { "\(name.prefix(ModelLimits.volumeNameBytes - 40))-aside-" }
+    static func asidePrefix(of name: String, isOldCopy: Bool = false) -> String {
+        "\(name.prefix(ModelLimits.volumeNameBytes - 40))-\(isOldCopy ? "old" : "aside")-"
+    }
 
     func copy(_ name: String) throws(Failure) -> VolumeCopy? { try VolumeMarker.read("\(path)/\(name)/\(Marker.copy)") }
     func isLocked(_ name: String) -> Bool { File.exists("\(path)/\(name)/\(Marker.locked)") }
@@ -239,14 +243,19 @@ extension VolumeFolders {
     }
 
     /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data, its identity and the user's labels.
-    func keepAside(_ volume: Volume, as name: String? = nil, now: Timestamp) throws(Failure) -> Volume {
+    ///
+    /// - Parameter expiry: makes it an old copy, with the name `NAME-old-20261225T140320`.
+    func keepAside(_ volume: Volume, as name: String? = nil, until expiry: Timestamp? = nil, now: Timestamp)
+        throws(Failure) -> Volume
+    {
         let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
-        let base = name ?? "\(VolumeFolders.asidePrefix(of: volume.name))\(stamp)"
+        let base = name ?? "\(VolumeFolders.asidePrefix(of: volume.name, isOldCopy: expiry != nil))\(stamp)"
         var kept = volume
         kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
         kept.mountpoint = data(kept.name)
         kept.definition.labels = volume.userLabels
         kept.definition.labels[VolumeFolders.asideLabel] = volume.name
+        kept.definition.labels[VolumeFolders.expiryLabel] = expiry?.rfc3339
         // First, so that no slot inherits it after a crash.
         try write(kept.definition, created: kept.created, of: volume.name)
         let folder = "\(path)/\(kept.name)"

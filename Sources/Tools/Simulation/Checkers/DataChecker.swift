@@ -5,7 +5,7 @@ import Primitives
 ///
 /// 1. A database starts only on all that it has written, unless an operator or a takeover has offered other data.
 /// 2. It has one writer.
-/// 3. Nothing removes its newest copy, or the last but one.
+/// 3. The leader gives up neither its newest copy nor the last but one, and a node with room keeps what it gives up.
 /// 4. An orderly end of its node loses nothing without saying so.
 ///
 /// A database is what operators regard as one set of data, whatever its services and volumes are called.
@@ -287,7 +287,12 @@ struct DataChecker {
 
     // MARK: Rule 3
 
-    /// Checks the deletion or overwriting of complete data.
+    /// - Parameter kept: the old copies of the node that was told to do without the content.
+    func checkOldCopy(of content: WriteHistory, at place: String, among kept: [WriteHistory]) throws(Violation) {
+        guard kept.contains(content) else { throw .safety("written data is deleted at once: \(place), \(content)") }
+    }
+
+    /// Checks the decision to give up or overwrite complete data.
     ///
     /// - Parameters:
     ///   - others: the complete data that each node has afterwards, under whatever name.

@@ -41,6 +41,7 @@ extension SimulatedAgent {
 
     /// Takes at most one step for each volume, so that crashes and reports fall between any two.
     func followVolumeOrders() {
+        if fullDisk != nil { volumes.oldCopies = [:] }
         guard let all = orders else { return }
         transfers.sendings = transfers.sendings.filter { id, _ in
             all.contains { $0.id == id && $0.phase.isSending }
@@ -96,11 +97,11 @@ extension SimulatedAgent {
                 volumes.keepAside(name)
             } else if fullDisk != nil, order.keptAs != nil {
                 // The manual lets a disk without room for the copy's marker delete the last copy but one.
-                delete(name, by: nil)
+                retire(name, by: nil)
             } else if let copy = order.keptAs {
                 volumes.folders[name]?.volume.copy = copy
             } else {
-                delete(name, by: order.id)
+                retire(name, by: order.id)
             }
         } else if !folder.isLocked, orders.contains(where: { $0.phase == .switching }) {
             volumes.folders[name]?.isLocked = true
@@ -216,7 +217,7 @@ extension SimulatedAgent {
         let name = folder.volume.name
         guard let order = orders.first(where: { $0.id == copy.transfer }) else {
             if isUsed(name) || orders.contains(where: \.phase.isSending) { return }
-            return folder.isComplete ? volumes.keepAside(name) : delete(name, by: copy.transfer)
+            return folder.isComplete ? volumes.keepAside(name) : retire(name, by: copy.transfer)
         }
         if order.phase.isHandedOver, folder.isComplete, !copy.suffices(for: order.phase) {
             if !isUsed(name) { volumes.keepAside(name) }
@@ -226,13 +227,18 @@ extension SimulatedAgent {
             volumes.folders[name]?.volume.copy = nil
             volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
         } else if order.phase.isHandedOver || order.phase == .cancelled && !order.keepsCopy, !isUsed(name) {
-            delete(name, by: order.id)
+            retire(name, by: order.id)
         }
     }
 
-    private func delete(_ name: String, by transfer: TransferID?) {
-        if let folder = volumes.folders.removeValue(forKey: name) {
-            world.checkRemoval(of: folder, on: self, by: transfer)
+    private func retire(_ name: String, by transfer: TransferID?) {
+        guard let folder = volumes.folders[name] else { return }
+        if fullDisk == nil, let expiry = OldCopyRule.expiry(of: folder.volume, now: wallClock) {
+            volumes.keepAside(name, until: expiry)
+        } else {
+            volumes.folders[name] = nil
         }
+        world.checkRemoval(of: folder, on: self, by: transfer)
+        world.checkOldCopy(of: folder, on: self)
     }
 }

@@ -130,7 +130,9 @@ extension SimulatedAgent {
     }
 
     private func admission(of task: ClusterTask, at mount: DataMount) -> VolumeAdmission {
-        VolumeAdmission(binding(of: task, at: mount), among: volumes.folders.values.map(\.volume))
+        VolumeAdmission(
+            binding(of: task, at: mount),
+            among: (Array(volumes.folders.values) + volumes.oldCopies.values).map(\.volume))
     }
 
     private func checkStart(of task: ClusterTask, on name: String, at mount: DataMount) throws(Obstacle) {
@@ -247,7 +249,7 @@ extension SimulatedAgent {
             }
         }
         let source =
-            volumes.folders.removeValue(forKey: choice.source)
+            volumes.folders.removeValue(forKey: choice.source) ?? volumes.oldCopies.removeValue(forKey: choice.source)
             ?? world.newFolder(name, for: database, target: target, lineage: binding.identity.lineage)
         volumes.keepAside(name)
         let data = VolumeData(

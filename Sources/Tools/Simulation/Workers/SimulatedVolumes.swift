@@ -40,6 +40,8 @@ struct SimulatedVolumes {
 
     /// Volumes, copies and aside volumes, by name.
     var folders: [String: Folder] = [:]
+    /// The aside volumes that expire. No run lasts that long, so only a full disk ends one.
+    var oldCopies: [String: Folder] = [:]
     /// The tombstones of `volume rm`.
     var removed: [VolumeIdentity] = []
     var claims: [TaskID: Claim] = [:]
@@ -52,7 +54,7 @@ struct SimulatedVolumes {
         let all = folders.values.filter {
             !$0.isAnonymous || $0.volume.copy != nil || $0.volume.data?.isWritten == true
         }
-        return all.map { folder in
+        return (all + oldCopies.values).map { folder in
             var volume = folder.volume
             volume.copy?.refreshes = folder.refreshes
             let isFormer =
@@ -81,7 +83,8 @@ struct SimulatedVolumes {
         ofSlot(volume.usedBy, of: volume.service, at: volume.data?.target, use: use)
     }
 
-    mutating func keepAside(_ name: String) {
+    /// - Parameter expiry: makes it an old copy.
+    mutating func keepAside(_ name: String, until expiry: Timestamp? = nil) {
         guard let folder = folders.removeValue(forKey: name) else { return }
         asideCount += 1
         var kept = NodeVolume(
@@ -89,6 +92,8 @@ struct SimulatedVolumes {
         kept.data?.target = ""
         kept.data?.asideOf = name
         if let identity = folder.outdatedIdentity { kept.data?.identity = identity }
-        folders[kept.name] = Folder(volume: kept, content: folder.content, creation: folder.creation)
+        kept.data?.expiresAt = expiry
+        let aside = Folder(volume: kept, content: folder.content, creation: folder.creation)
+        if expiry == nil { folders[kept.name] = aside } else { oldCopies[kept.name] = aside }
     }
 }

@@ -53,8 +53,9 @@ extension EngineAPI {
         let nodes = try filters["node"].map { try Lookup.node($0, in: tables).id }
         if !filters["transfer"].isEmpty { try require(.outline, of: nil, "the list of transfers") }
         let wanted = tables.transfers.filter { filters["transfer"].contains($0.id.description) }
-        let entries = VolumeEntry.all(in: tables, now: cluster.now(), isForProblems: hasProblems == true).filter {
-            entry in
+        let all = VolumeEntry.all(
+            in: tables, now: cluster.now(), isForProblems: hasProblems == true, withOldCopies: query.flag("old-copies"))
+        let entries = all.filter { entry in
             isShown(entry.volume, forStack: query["stack"], in: tables) && isNamed(entry.volume.name)
                 && (nodes.isEmpty || nodes.contains(entry.node.id))
                 && (hasProblems == nil || hasProblems == !entry.problems.isEmpty)

@@ -123,7 +123,9 @@ private struct UseRequest {
         let name = slash.map { String(text[$0...].dropFirst()) } ?? text
         let nodes = try slash.map { [try Lookup.node(String(text[..<$0]), in: tables)] } ?? tables.nodes.sorted
         var all = nodes.compactMap { node in
-            node.description?.volumes?.named(name).flatMap { VolumeCandidate($0, on: node, tables) }
+            (node.description?.volumes?.named(name) ?? node.oldCopies.named(name)).flatMap {
+                VolumeCandidate($0, on: node, tables)
+            }
         }
         // A move's source keeps its outdated volume until the tasks have run on the target.
         let holders = tables.holders(ofVolume: name).map(\.id)
@@ -190,6 +192,7 @@ extension Docker.SlotCandidate {
             Kind: found.kind == .copy ? .copy : found.kind == .aside ? .aside : .volume)
         Time = found.time == .zero ? nil : found.time.rfc3339
         NodeReady = found.node.status.state == .ready
+        ExpiresAt = found.volume.data?.expiresAt?.rfc3339
         guard let binding, let data = found.volume.data else { return }
         self.Relation =
             switch data.identity.relation(to: binding.identity) {

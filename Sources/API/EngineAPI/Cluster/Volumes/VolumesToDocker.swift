@@ -19,6 +19,7 @@ extension Docker.ClusterVolume {
                 Fault: $0.fault.isEmpty ? nil : $0.fault)
         }
         TransferID = entry.transfer?.id.description
+        ExpiresAt = volume.data?.expiresAt?.rfc3339
         Problems = entry.problems.map(\.text)
     }
 }

@@ -150,7 +150,7 @@ struct DataRule {
         // A source that has the volume's name is set aside when its transfer ends.
         let hasSource =
             choice.source.isEmpty
-            || node.volumes.contains { volume in
+            || (node.volumes + node.oldCopies.filter { $0.name == choice.source }).contains { volume in
                 guard let identity = volume.data?.identity else { return volume.name == choice.source }
                 if volume.name == choice.source { return binding.identity.continues(identity) }
                 return binding.identity.handovers.last.map(identity.after) == binding.identity

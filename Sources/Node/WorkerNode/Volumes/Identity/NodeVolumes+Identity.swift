@@ -23,7 +23,7 @@ extension NodeVolumes {
     }
 
     /// The reported volumes that no standby copy or move can have continued on another node.
-    public var unsent: [NodeVolume] { reported.filter { !identities.wasSent($0.name) } }
+    public var unsent: [NodeVolume] { reported.filter { !identities.wasSent($0.name) && $0.data?.expiresAt == nil } }
 
     /// Read it after ``reported``, so that a volume that is being removed is in at least one of them.
     public var removed: [VolumeIdentity] { removals.all }
@@ -35,6 +35,7 @@ extension NodeVolumes {
         switch identities.state(of: volume.name, isExact: isExact) {
         case .present(let data):
             volume.data = data
+            volume.data?.expiresAt = catalog.expiry(of: volume.name)
             guard volume.copy?.dataTime != nil else { break }
             let count = try? identities.counts.read(volume.name, of: data.identity)
             volume.copy?.refreshes = count ?? 0
@@ -85,6 +86,7 @@ extension NodeVolumes {
             try identities.assign(.random(), .user, isWritten: false, to: name)
         }
         guard byTask else { return }
+        try endExpiry(of: name)
         identities.noteUseByTask(name)
         arrivals.withLock { $0[name] = nil }
     }

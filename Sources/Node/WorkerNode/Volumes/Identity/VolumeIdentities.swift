@@ -110,7 +110,8 @@ final class VolumeIdentities: Sendable {
         guard !IdentityMarker.isSameInode(stamp, last), (try? LocalMounts.isMounted(folders.data(name))) == true,
             let names = try? folders.names()
         else { return nil }
-        for aside in names.filter({ $0.hasPrefix(VolumeFolders.asidePrefix(of: name)) }).sorted(by: >) {
+        let prefixes = [false, true].map { VolumeFolders.asidePrefix(of: name, isOldCopy: $0) }
+        for aside in names.filter({ prefixes.contains(where: $0.hasPrefix) }).sorted(by: >) {
             guard let marker: IdentityMarker = try? VolumeMarker.read(file(aside)), marker.isWritten, !marker.isEmptied,
                 isEmpty(aside) == true
             else { continue }

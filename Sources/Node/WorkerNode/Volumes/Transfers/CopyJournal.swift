@@ -58,6 +58,7 @@ struct CopyJournal: Sendable {
         try File.createFolders(folder, mode: 0o700)
         // A disk that fills up while the passes are applied would leave the copy between two moments.
         let bytes = try TreeSurvey(of: [folder]).bytes
+        try await volumes.makeRoom(forBytes: bytes)
         let room = try DiskRoom(at: folder).usableBytes
         guard bytes <= room else {
             try discard()

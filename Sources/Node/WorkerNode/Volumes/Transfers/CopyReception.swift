@@ -56,6 +56,7 @@ struct CopyReception {
     private func checkRoom(for bytes: UInt64) async throws {
         let copies = transfer.volumes.filter { volumes.catalog.copy(of: $0) != nil }.map(volumes.folders.data)
         let present = try await OwnThread.run("volume-size") { try TreeSurvey(of: copies).bytes }
+        try await volumes.makeRoom(forBytes: bytes - min(bytes, present))
         let room = try DiskRoom(at: volumes.folders.path).usableBytes
         guard bytes <= present || bytes - present <= room else {
             throw Failure(

@@ -200,6 +200,9 @@ extension NodeVolumes {
     enum CopyEnd {
         /// It becomes this node's volume.
         case promote
+        /// It becomes an old copy if it has data to keep.
+        case retire
+        /// It is between two moments, and so of no use.
         case delete
         /// It is kept under another name if it is complete, and deleted otherwise.
         case abandon
@@ -226,6 +229,7 @@ extension NodeVolumes {
                     catalog.change(name) { $0.copy = nil }
                     report("create", volume)
                 case .abandon where copy.stage >= .consistent: try keepAside(volume)
+                case .retire: try await retire(volume)
                 case .abandon, .delete: try await delete(volume)
                 }
             }
@@ -282,7 +286,7 @@ extension NodeVolumes {
                 }
                 catalog.change(name) { $0.copy = copy }
             } else {
-                try await delete(volume)
+                try await retire(volume)
             }
         }
         onChange()
@@ -304,22 +308,24 @@ extension NodeVolumes {
 
     /// Renames a directory volume, so that no task finds it. The caller must hold the name's lock in `turns`.
     ///
+    /// - Parameter expiry: makes it an old copy.
     /// - Returns: its new name.
     @discardableResult
-    func keepAside(_ volume: Volume, as name: String? = nil) throws(Failure) -> String {
+    func keepAside(_ volume: Volume, as name: String? = nil, until expiry: Timestamp? = nil) throws(Failure) -> String {
         try checkUnused(volume.name)
         guard volume.definition.isFolder else {
             throw Failure(.conflict, "this node has a volume \(volume.name) with a driver or options: remove it first")
         }
         let dataTime = catalog.copy(of: volume.name)?.dataTime
         let kept = try identities.renaming { () throws(Failure) in
-            try folders.keepAside(volume, as: name, now: Clock.wallTime)
+            try folders.keepAside(volume, as: name, until: expiry, now: Clock.wallTime)
         }
         report("destroy", volume)
         report("create", kept)
         // Users choose between aside volumes by their times, and a copy is older than its original.
         if let dataTime { catalog.backdate(kept.name, to: dataTime) }
-        log.notice("the former data of the volume \(volume.name) is kept as \(kept.name)")
+        log.notice(
+            "the former data of the volume \(volume.name) is kept as \(kept.name)\(expiry == nil ? "" : " for a day")")
         if let warning = diskWarning(of: volume.name, keptAs: kept.name) { log.warning("\(warning)") }
         return kept.name
     }

@@ -15,7 +15,7 @@ public actor VolumeTransfers {
     private enum Duty: Hashable {
         case send, keepLocked, unlock
         case giveUp(isCopied: Bool)
-        case receive, promote, holdCopy, deleteCopy
+        case receive, promote, holdCopy, retireCopy
 
         init(_ transfer: VolumeTransfer, on node: NodeID) {
             switch (transfer.phase, transfer.source == node) {
@@ -26,7 +26,7 @@ public actor VolumeTransfers {
             case (.takenOver, true): self = .giveUp(isCopied: false)
             case (.cancelled, true): self = .unlock
             case (.switched, false), (.finished, false), (.takenOver, false): self = .promote
-            case (.cancelled, false): self = transfer.keepsCopy ? .holdCopy : .deleteCopy
+            case (.cancelled, false): self = transfer.keepsCopy ? .holdCopy : .retireCopy
             }
         }
     }
@@ -259,9 +259,12 @@ public actor VolumeTransfers {
             case .promote:
                 try await journal.recover()
                 try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .promote)
-            case .deleteCopy:
+            case .retireCopy:
+                // A round that cannot be completed, as on a full disk, leaves the copy between two moments.
+                try? await journal.recover()
+                let end: NodeVolumes.CopyEnd = journal.isApplying ? .delete : .retire
+                try await volumes.endCopies(of: transfer.id, named: transfer.volumes, end)
                 try journal.discard()
-                try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .delete)
             }
         }
     }
@@ -335,7 +338,7 @@ public actor VolumeTransfers {
             guard let other = volumes.catalog.copy(of: name)?.transfer, other != id, let job = jobs[other] else {
                 continue
             }
-            guard job.duty == .deleteCopy || job.duty == .holdCopy else {
+            guard job.duty == .retireCopy || job.duty == .holdCopy else {
                 throw Failure(.conflict, "it holds a copy of another node's volume \(name)")
             }
             await job.task?.value
