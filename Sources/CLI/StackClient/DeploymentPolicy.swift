@@ -36,6 +36,8 @@ package struct DeploymentPolicy: Sendable {
     /// Whether services and objects that the files lack are removed.
     let prunes: Bool
     package var wait = Waiting()
+    /// Whether a crash gets the advice to correct the program or its settings.
+    package var blamesSettings: Bool = true
     package var registry = RegistryChoice()
     /// Nil leaves the choice to the files' edition.
     package var onFailure: FailureAction?

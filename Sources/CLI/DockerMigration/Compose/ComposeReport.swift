@@ -24,10 +24,14 @@ extension ComposePlan {
         }
     }
 
+    static func downtime(copying bytes: Int64) -> String {
+        let seconds = MigrationLimits.estimatedRestartSeconds + bytes / MigrationLimits.estimatedBytesPerSecond
+        return "about \(Humanize.seconds(.seconds(seconds))), to restart and to copy \(Humanize.size(bytes))"
+    }
+
     var downtime: String {
-        let seconds = MigrationLimits.estimatedRestartSeconds + volumeBytes / MigrationLimits.estimatedBytesPerSecond
         let unknown = record.copies.filter { $0.bytes == nil }.map(\.name).joined(separator: ", ")
-        return "about \(Humanize.seconds(.seconds(seconds))), to restart and to copy \(Humanize.size(volumeBytes))"
+        return Self.downtime(copying: volumeBytes)
             + (unknown.isEmpty ? "" : ", and more for \(unknown), whose size is unknown")
     }
 

@@ -140,6 +140,14 @@ struct MigrateCompose: EngineCommand {
         return sources
     }
 
+    /// Names the sockets of rootless Docker. The command does not ask them unbidden, because any user can create one.
+    private var rootlessAdvice: String {
+        let users: [String] =
+            from == nil ? (try? FileManager.default.contentsOfDirectory(atPath: "/run/user")) ?? [] : []
+        return users.sorted().map { "/run/user/\($0)/docker.sock" }.filter(FileManager.default.fileExists(atPath:))
+            .map { "\nFor the projects of rootless Docker, add --from unix://\($0)" }.joined()
+    }
+
     func run(_ engine: EngineClient) async throws {
         let sources = try await sources(engine)
         let cluster = sources[0].sides.here
@@ -152,7 +160,7 @@ struct MigrateCompose: EngineCommand {
             let others = known.isEmpty ? "" : " It has " + known.sorted().joined(separator: ", ") + "."
             throw CommandFailure(
                 "this machine has no container of a project \(unknown).\(others) After `docker compose down`, run `docker compose up -d` first"
-            )
+                    + rootlessAdvice)
         }
         let named = try (takeOver || back ? journals.naming(projects) : []).map { journal in
             guard let source = sources.first(where: { $0.isOwnDaemon == journal.record.compose?.isOwnDaemon }) else {
@@ -257,7 +265,9 @@ struct MigrateCompose: EngineCommand {
                 plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose) + plan.shellVariables))
             if !obstacles.isEmpty { isRefused = true }
         }
-        Console.line(paragraphs.isEmpty ? "This machine has no Compose project" : paragraphs.joined(separator: "\n\n"))
+        Console.line(
+            paragraphs.isEmpty
+                ? "This machine has no Compose project" + rootlessAdvice : paragraphs.joined(separator: "\n\n"))
         if isRefused { throw ExitCode(1) }
     }
 
@@ -288,16 +298,21 @@ struct MigrateCompose: EngineCommand {
     private func giveBack(_ named: [(journal: MigrationJournal, source: Source)], others: [String]) async throws {
         for name in others { Console.line("\(name) was not taken over: there is nothing to return") }
         var objections: [String] = []
+        var copiedBytes: [String: Int64] = [:]
         for (journal, source) in named {
             objections += source.migration.objections(to: journal, source.sides, companions: Set(projects))
             guard journal.phase == .moved, !journal.record.copies.isEmpty else { continue }
             // Docker keeps its former data aside, and gets the stack's.
             let sizes = try await source.migration.volumeSizes(on: source.migration.here)
             let bytes = journal.record.copies.compactMap { sizes[$0.name] }.reduce(0, +)
+            copiedBytes[journal.name] = bytes
             objections += try await source.migration.lackOfRoom(for: bytes, on: source.migration.docker)
         }
         try Migration.refuse(objections, "nothing was changed")
         for (journal, source) in named {
+            if journal.phase == .moved {
+                Console.line("The downtime will be \(ComposePlan.downtime(copying: copiedBytes[journal.name] ?? 0))")
+            }
             if dryRun {
                 Console.line("\(journal.record.stacks.joined(separator: " ")) can return to Compose")
             } else {

@@ -106,6 +106,8 @@ extension Migration {
     private func policy(acceptsLosses: Bool) -> DeploymentPolicy {
         var policy = DeploymentPolicy(resolution: .never, prunes: false)
         policy.wait = Waiting(limit: wait.limit)
+        // The programs have run with these settings, so a crash rather comes from the order of the starts.
+        policy.blamesSettings = false
         // The containers have shared their volumes too.
         policy.overrides = DeploymentPolicy.Overrides(loss: acceptsLosses, sharedVolumes: true)
         return policy

@@ -24,7 +24,7 @@ struct ExecutionMonitor {
         (self.plan, self.policy, self.binds, self.engine, self.reporter) = (plan, policy, binds, engine, reporter)
         printer = ProgressPrinter(isQuiet: policy.wait.quiet, to: engine.output)
         data = DataWait(isUndone: policy.onFailure == .rollback)
-        mistakes = MistakeNotices(repeatsLines: policy.origin != .user)
+        mistakes = MistakeNotices(blamesSettings: policy.blamesSettings, repeatsLines: policy.origin != .user)
     }
 
     func end() {
