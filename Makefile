@@ -252,7 +252,7 @@ test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd an
 	@Tests/peers/migration/migration.py $(RELEASE)
 
 .PHONY: test-compose
-test-compose: test-deps build ## Turn Compose's projects into stacks and back, also with kills and reboots; or only the tests T.
+test-compose: test-deps newest-deps build ## Turn Compose's projects into stacks and back, also with kills and reboots; or only the tests T.
 	@Tests/peers/migration/compose.py $(RELEASE) $(T)
 
 .PHONY: test-follow

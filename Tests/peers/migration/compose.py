@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import itertools
+import json
 import os
 import random
 import re
@@ -20,7 +21,8 @@ from compose_machine import BUILDX
 from harness import ROOT
 from harness.guides import follow, read_page
 from harness.outcomes import State, flattened, outcome_of, summary, write_xunit
-from machines import wait
+from machines import FIRST_SHIFTED_ID, SSH_CLIENT, WAIT_SECONDS, run, wait
+from visitors import Orders
 
 # The beginnings of the lines that a move prints, in their order.
 STEPS = {
@@ -373,6 +375,91 @@ class Obstacles(ComposeCase):
         self.refused("site", "make room")
 
 
+class OwnFiles(ComposeCase):
+    """Files outside of volumes, which no task gets."""
+
+    def fill(self, container, *paths, megabytes=12):
+        script = f'for path; do mkdir -p "${{path%/*}}"; head -c {megabytes}000000 /dev/urandom >"$path"; done'
+        self.sh(f"docker exec {container} sh -ec {shlex.quote(script)} sh {' '.join(paths)}")
+
+    def test_they_stop_a_take_over(self):
+        self.up("site", {"web": {"volumes": ["./data:/data"]}, "paused": {}})
+        self.fill("site-web-1", *(f"/app/uploads/{number}/photo" for number in range(12)), megabytes=1)
+        self.fill("site-paused-1", "/etc/notes.sqlite")
+        self.sh("docker compose stop paused", "site")
+        self.refused("site", "site-web-1 has 12MB in /app/uploads,", "site-paused-1 has 12MB in /etc,", "--force")
+        # The advised way to keep them.
+        self.sh("docker compose stop web; docker cp -a site-web-1:/app/uploads uploads", "site")
+        self.up("site", {"web": {"volumes": ["./data:/data", "./uploads:/app/uploads"]}, "paused": {}})
+        self.assertNotIn("site-web-1", self.refused("site", "site-paused-1"))
+        self.assertIn("12MB in /etc", self.migrate("--take-over --force site"))
+        self.assertEqual(len(self.ask("swarmctl exec site_web.1 ls /app/uploads")), 12)
+
+    def test_caches_logs_mounts_and_changed_owners_do_not(self):
+        self.write("site/Dockerfile", "FROM box:1\nRUN mkdir /app && head -c 12000000 /dev/urandom >/app/code\n")
+        self.sh("head -c 12000000 /dev/urandom >model", "site")
+        self.sh(f"{BUILDX} build -t large:1 .", "site")
+        mounts = ["./model:/opt/model", "./data:/opt/data", "/opt/anonymous"]
+        self.up("site", {"web": {"image": "large:1", "volumes": mounts, "tmpfs": ["/opt/memory"]}})
+        folders = ("tmp", "run", "var/cache/app", "var/log", "opt/data", "opt/anonymous", "opt/memory")
+        self.fill("site-web-1", *(f"/{folder}/file" for folder in folders))
+        self.fill("site-web-1", "/root/.cache/file", megabytes=2)
+        self.sh("docker exec site-web-1 chown -R 999 /app")
+        self.assertIn("2MB in /root/.cache of container site-web-1", self.migrate("site"))
+        self.migrate("--take-over site")
+
+
+class ShiftedOwners(ComposeCase):
+    machine_options = {"shifts_owners": True}
+
+    def test_a_folder_stops_the_take_over_until_it_is_a_volume(self):
+        owner = FIRST_SHIFTED_ID + 999
+        self.write("site/site.conf", "a setting")
+        self.sh(f"install -d -o {owner} -g {owner} -m 700 db", "site")
+        db = {"user": "999", "command": ["sh", "-ec", "echo row >>/db/rows; exec sleep 1000000"]}
+        self.up("site", {"db": db | {"volumes": ["./db:/db", "./site.conf:/site.conf"]}})
+        wait("it has written", (self.home / "site/db/rows").exists)
+        self.assertNotIn("site.conf", self.refused("--force site", "site/db has owners", "named volume"))
+        self.sh("docker compose stop; docker volume create site_db; "
+                "cp -a db/. $(docker volume inspect -f '{{.Mountpoint}}' site_db)", "site")
+        self.up("site", {"db": db | {"volumes": ["db:/db", "./site.conf:/site.conf"]}}, volumes={"db": {}})
+        self.migrate("--take-over site")
+        script = "sh -c 'stat -c %u /db/rows; wc -l </db/rows'"
+        self.assertEqual(self.ask(f"swarmctl exec site_db.1 {script}"), ["999", "3"])
+        self.migrate("--back site")
+        self.assertEqual(self.ask(f"docker exec site-db-1 {script}"), ["999", "4"])
+
+
+class TodaysDocker(ComposeCase):
+    machine_options = {"is_todays": True}
+
+    def test_images_arrive(self):
+        """Their IDs differ from those here, their dates have the machine's zone, and one has no date."""
+        self.assertIn("io.containerd.snapshotter", self.sh("docker info"))
+        self.assertRegex(self.sh("docker info -f '{{.SystemTime}}'"), r"\+05:30$")
+        self.sh("mkdir undated; docker save box:1 | tar -xC undated")
+        folder = self.home / "undated"
+        (manifest,) = json.loads((folder / "manifest.json").read_text())
+        config = json.loads((folder / manifest["Config"]).read_text())
+        del config["created"], config["history"]
+        self.write("undated/config.json", config)
+        self.write("undated/manifest.json", [manifest | {"Config": "config.json", "RepoTags": ["undated:1"]}])
+        self.sh("tar -cC undated --exclude index.json --exclude oci-layout . | docker load")
+        self.write("site/Dockerfile", "FROM box:1\nRUN echo built >/built\n")
+        services = {"db": {"volumes": ["data:/data"]}, "bare": {"image": "undated:1"}, "web": {"build": ".", "image": "web:1"}}
+        self.up("site", services, volumes={"data": {}})
+        self.sh("docker exec site-db-1 touch /data/before")
+        before = self.containers()
+        self.deploy_unchanged(self.migrate("--take-over site"), "site")
+        self.assertEqual(self.ask("swarmctl exec site_web.1 cat /built"), ["built"])
+        self.sh("swarmctl exec site_db.1 touch /data/after")
+        self.migrate("--back site")
+        self.assertEqual((self.containers(), self.ask("docker exec site-db-1 ls /data")), (before, ["after", "before"]))
+        # The images are here now, and must be recognized.
+        self.sh("swarmctl volume rm site_data")
+        self.assertNotIn("Copied image", self.migrate("--take-over site"))
+
+
 class Failures(ComposeCase):
     def test_failed_copy_goes_back(self):
         """The container writes more at its stop than the plan has seen, and than fits here."""
@@ -490,6 +577,64 @@ class Guide(ComposeCase):
         for command in commands:
             self.sh(f"swarmctl {command}", "guide/shop")
         self.assertEqual(self.services(), {})
+
+
+class ThreeMachines(ComposeCase):
+    PAGE = "docs/start/three-machines.md"
+    images = ("postgres:15", "django:3", "nginx:1")
+    machine_options = {"is_manager": False, "spares": 2}
+
+    def setUp(self):
+        super().setUp()
+        # Each machine has a /srv of its own, and `ssh` leads from the first one to the others.
+        for machine in (self.machine, *self.host.others):
+            run(*machine.inside(), "mount", "-t", "tmpfs", "tmpfs", "/srv")
+        self.write("bin/bash", f"#!/bin/sh\nexec {' '.join(self.machine.inside('/srv'))} /bin/bash \"$@\"\n")
+        for machine in self.host.others:
+            self.enterContext(machine.serving_shell(f"{self.home}/bin/{machine.name}.sock"))
+            # This stands for the registry of the public images.
+            self.sh(f"docker save postgres:15 nginx:1 | swarmctl -H unix://{machine.sockets['swarmd']} image load")
+        self.write("bin/ssh", SSH_CLIENT)
+        self.sh("chmod +x bin/*; cp -a photos /srv")
+        file, *self.steps = read_page(self.PAGE)
+        self.write("compose.yml", file.content)
+        self.sh(f"cd /srv/photos; cp {self.home}/compose.yml .; docker compose up -d")
+        wait("the database is set up", lambda: "accepting" in self.host.sh(
+            "docker exec photos-db-1 pg_isready -h 127.0.0.1", status=None))
+        self.sh("docker exec photos-db-1 psql -U postgres -c 'CREATE TABLE orders (item text)'")
+
+    def test_page(self):
+        second = self.host.others[0]
+        orders = Orders(self.machine.address)
+        orders.start()
+        self.addCleanup(setattr, orders, "is_over", True)
+
+        def check():
+            orders.await_more()
+            acknowledged = {item for item, _ in orders.acknowledged}
+            # Each replica gets one of the requests.
+            for _ in range(3):
+                stores = json.loads(self.host.sh(f"curl -fsS --max-time 20 {orders.address}:8080"))
+                lost = {store: sorted(acknowledged - set(items)) for store, items in stores.items()}
+                self.assertEqual(lost, {"rows": [], "files": []})
+
+        # The functions that run before a command.
+        before = {
+            "swarmctl init": [check], "swarmctl service scale": [check], "swarmctl volume move": [check],
+            "swarmctl node drain": [check], "swarmctl node demote": [lambda: setattr(orders, "address", second.address), check],
+        }
+        steps = []
+        for step in self.steps:
+            steps += [*next((before.pop(start) for start in before if step.text.startswith(start)), []), step]
+        self.assertEqual(before, {})
+        follow(steps, self.home, os.environ | {"PATH": f"{self.home}/bin:{os.environ['PATH']}"}, WAIT_SECONDS)
+        self.machine.stop()
+        self.machine = self.host.machine = second
+        check()
+        self.sh("cd /srv/photos; swarmctl stack deploy")
+        check()
+        self.figures = (f"{len(orders.acknowledged)} orders; the site was away for {orders.longest_gap(0):.1f} s "
+                        "at the longest")
 
 
 # `make test-cluster` runs these.

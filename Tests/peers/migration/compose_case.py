@@ -12,7 +12,7 @@ import unittest.mock
 from pathlib import Path
 
 from compose_machine import IMAGES, compose_machine, missing
-from machines import wait
+from machines import newest, wait
 from visitors import Orders
 
 OPTION = {"swarmd": "--take-over", "docker": "--back"}
@@ -66,6 +66,8 @@ class ComposeCase(unittest.TestCase):
     def setUp(self):
         if reason := missing():
             self.skipTest(reason)
+        if self.machine_options.get("is_todays") and not newest.DEBIAN.is_dir():
+            self.skipTest("today's Docker is missing: make newest-deps")
         self.enterContext(unittest.mock.patch.dict(os.environ))
         self.host = self.enterContext(compose_machine(self.programs, self.images, **self.machine_options))
         self.machine, self.home = self.host.machine, self.host.home

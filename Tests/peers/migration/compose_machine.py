@@ -43,8 +43,8 @@ def missing():
 
 
 class ComposeMachine:
-    def __init__(self, machine, folder):
-        self.machine, self.home = machine, Path(folder, "srv")
+    def __init__(self, machines, folder):
+        self.machine, self.others, self.home = machines[0], machines[1:], Path(folder, "srv")
         shutil.copytree(HERE / "projects", self.home)
 
     def sh(self, script, folder=".", status=0):
@@ -65,18 +65,18 @@ class ComposeMachine:
 
 
 @contextlib.contextmanager
-def compose_machine(programs, images=IMAGES, in_memory=True, is_manager=True, workers=0):
-    """Call it in namespaces of its own."""
+def compose_machine(programs, images=IMAGES, in_memory=True, is_manager=True, workers=0, spares=0, **options):
+    """Call it in namespaces of its own. Spares are machines in no cluster, and `options` those of a `Machine`."""
     with workspace(programs, in_memory) as folder:
         os.environ["PATH"] = f"{BUILD}/docker-29/bin:{os.environ['PATH']}"
         os.makedirs(f"{folder}/client/cli-plugins")
         os.symlink(BUILD / "compose-5/bin/docker-compose", f"{folder}/client/cli-plugins/docker-compose")
-        with running_machines(folder, 1 + workers) as (machine, *others), ThreadPoolExecutor() as pool:
-            host = ComposeMachine(machine, folder)
+        with running_machines(folder, 1 + workers + spares, **options) as machines, ThreadPoolExecutor() as pool:
+            host = ComposeMachine(machines, folder)
             list(pool.map(host.build, images))
             if is_manager:
                 host.sh("swarmctl init")
-            for other in others:
+            for other in host.others[:workers]:
                 other.swarmctl("join", host.sh("swarmctl token -q worker"))
             yield host
 

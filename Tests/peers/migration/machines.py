@@ -1,27 +1,44 @@
-"""Machines for the tests of `swarmctl migrate`: namespaces that each run Docker's daemon and swarmd."""
+"""Machines for the tests of `swarmctl migrate`: namespaces that each run Docker's daemon and swarmd.
+
+With TODAYS_DOCKER=1, all of them run the Docker of `make newest-deps` in place of the installed one.
+"""
 import contextlib
 import os
 import shutil
 import signal
+import socket
 import socketserver
 import subprocess
+import sys
 import tempfile
 import threading
 import time
 import uuid
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+
+from benchmarks import newest
 
 WAIT_SECONDS = int(os.environ.get("WAIT_SECONDS", 300))
 PREFIX = "10.66.77"
+FIRST_SHIFTED_ID = 200_000
 # Both daemons use their default sockets, in a /run that the test sees too. Docker's swarm takes other ports.
 BOOT = """
 hostname "$1" && mount --make-rprivate / && mount --bind "$2/run" /run && ip link set lo up || exit
-mount --bind /run/boot_id /proc/sys/kernel/random/boot_id || exit
+if [ -e "$2/ranges" ]; then
+    mount --bind "$2/ranges" /etc/subuid && mount --bind "$2/ranges" /etc/subgid || exit
+else
+    # A user namespace can mount no /proc beside one with a covered file, so only other machines can reboot.
+    mount --bind /run/boot_id /proc/sys/kernel/random/boot_id || exit
+fi
 echo "nameserver $4" >/run/resolv.conf
 grep -qxFf /run/resolv.conf /etc/resolv.conf || mount --bind /run/resolv.conf /etc/resolv.conf || exit
 if [ -d /etc/docker ]; then mount -t tmpfs tmpfs /etc/docker; fi
 until ip link show eth0 >/dev/null 2>&1; do sleep 0.1; done
 ip address add "$3/24" dev eth0 && ip link set eth0 up && ip route add default via "$4" || exit
-DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 dockerd --data-root "$2/docker" --cgroup-parent "$5/docker" &
+(folder=$2 cgroup=$5; shift 5
+    DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 exec "$@" --data-root "$folder/docker" --cgroup-parent "$cgroup/docker") &
 # Docker was installed first. At later boots, both start together.
 until [ -d "$2/swarm" ] || ip link show docker0 up 2>/dev/null | grep -q docker0; do sleep 0.1; done
 swarmd --state "$2/swarm" --cgroup-parent "$5/swarm" &
@@ -33,6 +50,16 @@ while [ "$1" != -- ]; do shift; done
 machine=$(cat "$(dirname "$0")/../$2/pid") || exit 255
 shift 2
 exec nsenter --target "$machine" --mount --net --uts --pid "$@"
+"""
+# Stands in for ssh inside a machine, which cannot see the processes of the others. It passes its streams to the
+# socket of `Machine.serving_shell` in its own folder.
+SSH_CLIENT = """#!/usr/bin/python3
+import os, socket, sys
+with socket.socket(socket.AF_UNIX) as server:
+    server.connect(f"{os.path.dirname(sys.argv[0])}/{sys.argv[1]}.sock")
+    socket.send_fds(server, [" ".join(sys.argv[2:]).encode()], [0, 1, 2])
+    os.close(0), os.close(1)
+    sys.exit(int(server.recv(8)))
 """
 
 
@@ -60,14 +87,26 @@ def run(*command, status=0, **options):
     return result.stdout + result.stderr if status else result.stdout
 
 
+def dockerd(is_todays, shifts_owners):
+    """Today's Docker has containerd's store, as new installations do, and a time zone far from UTC."""
+    # With `userns-remap`, Docker supports only its former store.
+    options = ["--userns-remap", "nobody:nogroup"] if shifts_owners else []
+    if not (is_todays or os.environ.get("TODAYS_DOCKER")):
+        return ["dockerd", *options]
+    return newest.wrap("env", "TZ=Asia/Kolkata", "dockerd", *(options or ["--feature", "containerd-snapshotter"]))
+
+
 class Machine:
-    def __init__(self, number, folder):
+    def __init__(self, number, folder, is_todays=False, shifts_owners=False):
         self.name, self.address, self.mac = f"m{number}", f"{PREFIX}.{number}", f"02:00:00:00:00:{number:02x}"
         self.folder = f"{folder}/{self.name}"
         # Cgroups are shared by all runs on the host.
         self.cgroup = f"/swarm-lab-{os.path.basename(folder)}-{self.name}"
         self.sockets = {"docker": f"{self.folder}/run/docker.sock", "swarmd": f"{self.folder}/run/swarm/swarm.sock"}
-        self.process = None
+        self.process, self.dockerd = None, dockerd(is_todays, shifts_owners)
+        if shifts_owners:
+            os.makedirs(self.folder)
+            Path(self.folder, "ranges").write_text(f"nobody:{FIRST_SHIFTED_ID}:65536\nnogroup:{FIRST_SHIFTED_ID}:65536\n")
 
     def start(self):
         os.makedirs(f"{self.folder}/run")
@@ -76,7 +115,7 @@ class Machine:
         with open(f"{self.folder}/daemons.log", "a") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c",
-                 BOOT, "sh", self.name, self.folder, self.address, f"{PREFIX}.254", self.cgroup],
+                 BOOT, "sh", self.name, self.folder, self.address, f"{PREFIX}.254", self.cgroup, *self.dockerd],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         pid = str(self.process.pid)
         wait("the machine has a network of its own",
@@ -108,6 +147,24 @@ class Machine:
     def inside(self, folder="/"):
         """The words that run a command in the machine, where both daemons have their default sockets."""
         return ["nsenter", f"--target={self.pid}", "--mount", "--net", "--uts", "--pid", "env", f"--chdir={folder}"]
+
+    @contextlib.contextmanager
+    def serving_shell(self, path):
+        """Runs the commands that SSH_CLIENT sends to this socket."""
+        def handle(client, *_):
+            script, streams, _, _ = socket.recv_fds(client, 65536, 3)
+            process = subprocess.Popen([*self.inside(), "sh", "-c", script.decode()],
+                                       stdin=streams[0], stdout=streams[1], stderr=streams[2])
+            for stream in streams:
+                os.close(stream)
+            client.sendall(str(process.wait()).encode())
+
+        with socketserver.UnixStreamServer(path, handle) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            try:
+                yield
+            finally:
+                server.shutdown()
 
     def client(self, side, *arguments, **options):
         """Runs Docker's client at the daemon of one side: `docker` or `swarmd`."""
@@ -150,11 +207,11 @@ class NoSuchName(socketserver.BaseRequestHandler):
 
 
 @contextlib.contextmanager
-def running_machines(folder, count):
+def running_machines(folder, count, **options):
     """Yields machines on one network, which are in no swarm. Call it in namespaces of its own."""
     run("ip", "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
     run("ip", "address", "add", f"{PREFIX}.254/24", "dev", "lan")
-    machines = [Machine(number, folder) for number in range(1, count + 1)]
+    machines = [Machine(number, folder, **options) for number in range(1, count + 1)]
     names = socketserver.UDPServer((f"{PREFIX}.254", 53), NoSuchName)
     threading.Thread(target=names.serve_forever, daemon=True).start()
     try:
