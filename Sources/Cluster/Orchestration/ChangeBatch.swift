@@ -15,6 +15,8 @@ struct ChangeBatch {
     /// Whether the round has reached its limit; remaining work waits for the next.
     var isFull: Bool { count >= OrchestrationLimits.changesPerRound }
 
+    func changes(_ key: ObjectKey) -> Bool { changed.contains(key) }
+
     mutating func add(_ unit: Change...) { add(unit) }
 
     mutating func add(_ unit: [Change]) {

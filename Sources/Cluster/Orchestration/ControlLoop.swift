@@ -29,7 +29,7 @@ public import Primitives
 /// | `ownerTask`; the shutdown of a task whose sidecars need another node | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports` and `slotAddresses`; `Network.allocation` | Allocation |
-/// | the deletion of networks that are marked as removed | Allocation |
+/// | `Network.knownAddresses`; the deletion of networks that are marked as removed | Allocation |
 /// | `desiredState` remove of tasks without a service; every task deletion | Reaping |
 /// | the services of a deployment's plan; a deployment whose client is gone, with its rollback; the deletion of deployments and plans | Deployments |
 ///

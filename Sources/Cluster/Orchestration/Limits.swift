@@ -108,6 +108,11 @@ public enum OrchestrationLimits {
     static let drainBudgetInterval = Duration.seconds(1)
     /// How far beyond the next free address the allocator looks for two adjacent virtual IPs.
     static let addressesSearchedForPair: UInt32 = 256
+    /// The leader stores this fraction of a network's forgotten addresses in advance, up to ``addressesPerBlock``.
+    static let addressBlockDivisor: Int = 16
+    static let addressesPerBlock: Int = 1_024
+    /// Separate sets of addresses that a network keeps for absent nodes. Further nodes share the last one.
+    static let addressHolds: Int = 4
     /// How long a replica waits for the node with its own volumes, if that was shut down or is drained.
     public static let replicaHomeTimeout = Duration.seconds(600)
     /// How long a rebalance waits for a moved task to serve, and a task on a drained node for its successor to be

@@ -46,6 +46,7 @@ public struct LoopSchedule: Sendable {
     public var leases = LeaseKeeper()
     public var reach = ReachChecks()
     public var paths = PathSurvey()
+    public var views: ViewSurvey = ViewSurvey()
 
     /// Creates the loops for a term of leadership; each starts with a full scan.
     ///
@@ -90,6 +91,10 @@ public struct LoopSchedule: Sendable {
     private mutating func swapSurveys(withLoopAt index: Int) {
         if entries[index].kind == .scheduling, var loop = entries[index].loop as? SchedulingLoop {
             swap(&loop.paths, &paths)
+            entries[index].loop = loop
+        }
+        if entries[index].kind == .allocation, var loop = entries[index].loop as? AllocationLoop {
+            swap(&loop.views, &views)
             entries[index].loop = loop
         }
         guard var loop = entries[index].loop as? any HandoverLoop else { return }

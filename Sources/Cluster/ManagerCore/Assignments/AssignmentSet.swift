@@ -21,12 +21,12 @@ struct OwnAssignments: Hashable, Sendable {
         guard networks.insert(id).inserted, let network = tables.networks[id], network.allocation != nil else {
             return []
         }
-        return add(.network(network))
+        return add(.network(network.asAssigned))
     }
 
     fileprivate mutating func enter(ingress: Network) {
         networks.insert(ingress.id)
-        add(.network(ingress))
+        add(.network(ingress.asAssigned))
     }
 
     /// Adds a task's secrets, configs, networks and backups.
@@ -414,6 +414,18 @@ extension ClusterTask {
     /// entry port is left out until its wait is overdue, because proxies send clients to that name.
     private var isNamedBeforeListening: Bool {
         awaitsOnlyPorts && (!status.error.isEmpty || entryPorts(in: status.container).isEmpty)
+    }
+}
+
+extension Network {
+    /// The network without the allocator's record, so that a write of that record sends nothing to the nodes.
+    var asAssigned: Network {
+        if knownAddresses.isEmpty { return self }
+        var network = self
+        network.knownAddresses = []
+        network.meta = Meta()
+        network.meta.createdAt = meta.createdAt
+        return network
     }
 }
 

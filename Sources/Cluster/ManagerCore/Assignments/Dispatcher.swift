@@ -46,6 +46,9 @@ public struct Dispatcher: Sendable {
         var answers = false
         /// The last message with orders for an entry node's front door, until the agent acknowledges it.
         var doorSequence: UInt64?
+        /// The latest request of ``ViewSurvey`` that was sent, and its message until the agent acknowledges that.
+        var viewRequest: UInt64 = 0
+        var viewSequence: UInt64?
         /// Whether service endpoints are sent. An agent of version 0.1 drops the session when it gets an unknown item.
         var knowsServices = true
         /// The status and description written at registration, which may not be committed yet.
@@ -89,6 +92,11 @@ public struct Dispatcher: Sendable {
     /// The entry nodes that have not acknowledged a change of their orders. Unlike a session, this outlasts a connection.
     private var unconfirmedDoors: Set<NodeID> = []
     private var sharedRoutes = NodeRoutes()
+    /// The latest request of ``ViewSurvey``, and the latest one that `shared` is recent enough for.
+    var wantedViewRequest: UInt64 = 0
+    private var viewRequest: UInt64 = 0
+    /// The requests that nodes have acknowledged since the last pass.
+    var acknowledgedViews: [NodeID: UInt64] = [:]
 
     public init() {}
 
@@ -311,6 +319,10 @@ public struct Dispatcher: Sendable {
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) {
         guard let node = sessions[id]?.node else { return }
         withdrawals.onAnswer(node, sequence: sequence)
+        if let awaited = sessions[id]?.viewSequence, sequence >= awaited {
+            sessions[id]?.viewSequence = nil
+            acknowledgedViews[node] = sessions[id]?.viewRequest
+        }
         guard let awaited = sessions[id]?.doorSequence, sequence >= awaited else { return }
         sessions[id]?.doorSequence = nil
         if !stale.contains(node) { unconfirmedDoors.remove(node) }
@@ -543,7 +555,8 @@ extension Dispatcher {
         let renewed = stale.take(upTo: tasksPerFlush) { [sessionOfNode, sessions] in
             sessionOfNode[$0].flatMap { sessions[$0]?.own.taskCount } ?? 0
         }
-        let isForAll = !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny
+        let isViewRequested = exchange(&viewRequest, with: wantedViewRequest) != wantedViewRequest
+        let isForAll = !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny || isViewRequested
         let later = isForAll ? [:] : takeTasksForLater()
         for node in isForAll ? sessionOfNode.keys.sorted() : renewed.union(changedTasks.keys).sorted() {
             guard let id = sessionOfNode[node] else { continue }
@@ -554,7 +567,7 @@ extension Dispatcher {
                 isRenewed
                 ? replaceOwn(of: id, node, tables, ingress) : addOwn(tasks ?? [], networks, to: id, node, tables)
             if isRenewed || tasks != nil || !own.updates.isEmpty || delta.concerns(own.networks)
-                || withdrawals.concern(own.networks) || !delta.removedNodes.isEmpty
+                || withdrawals.concern(own.networks) || !delta.removedNodes.isEmpty || isViewRequested
             {
                 directives += sendChanges(id, own, delta, managers, tables)
             }
@@ -634,7 +647,7 @@ extension Dispatcher {
 
     private var hasNotedChanges: Bool {
         allDirty || !dirty.isEmpty || !changedTasks.isEmpty || shared?.hasChanges == true || withdrawals.isDue
-            || isDoorStale || !changedNetworks.isEmpty
+            || isDoorStale || !changedNetworks.isEmpty || viewRequest != wantedViewRequest
     }
 
     private mutating func sendComplete(_ id: SessionID, held: [ViewDigest], tables: ClusterTables) -> [Directive] {
@@ -681,6 +694,7 @@ extension Dispatcher {
         let isAsked = session.answers && (withdrawals.concern(networks) || !left.isEmpty)
         guard
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
+                || session.viewRequest != viewRequest
                 || managers != session.managers || role != session.role || period != session.period
                 || trustDigest != session.trustDigest || protections != session.protections
                 || sharedRoutes != session.routes
@@ -716,6 +730,7 @@ extension Dispatcher {
             for case .http in updates.lazy.map(\.item) { changesDoor = true }
             for case .http in removals { changesDoor = true }
         }
+        let isViewRequested = exchange(&session.viewRequest, with: viewRequest) != viewRequest
         let parts = MessageParts(updates, removals).parts
         let directives = parts.indices.map { index in
             session.sequence += 1
@@ -725,12 +740,13 @@ extension Dispatcher {
                 removals: parts[index].removals, managers: session.managers.addresses,
                 managerNodes: session.managers.nodes, removedNodes: index == 0 ? removed : [],
                 heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
-                wantsAnswer: (isAsked || changesDoor) && isLast, kept: isLast ? kept : [])
+                wantsAnswer: (isAsked || changesDoor || isViewRequested) && isLast, kept: isLast ? kept : [])
             message.protections = session.protections
             if exchange(&session.routes, with: sharedRoutes) != sharedRoutes { message.routes = sharedRoutes }
             return Directive.send(id, message)
         }
         if changesDoor { session.doorSequence = session.sequence }
+        if isViewRequested { session.viewSequence = session.sequence }
         if isAsked {
             withdrawals.onTold(session.node, session.own.networks.union(left), kind, sequence: session.sequence)
         }

@@ -26,7 +26,7 @@ struct SentAssignments: Sendable {
     /// Returns the network if the node is in it and has another version.
     mutating func renew(_ network: Network, _ meter: inout ItemMeter) -> [MeasuredItem] {
         guard networks.contains(network.id), network.allocation != nil else { return [] }
-        return others.add(.network(network)).map { meter.measured($0) }
+        return others.add(.network(network.asAssigned)).map { meter.measured($0) }
     }
 
     /// Returns the differences.

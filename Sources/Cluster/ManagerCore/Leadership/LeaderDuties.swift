@@ -89,6 +89,8 @@ public struct LeaderDuties: Sendable {
     public mutating func beginPass(
         _ changes: [StateChange]?, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
+        // The flush after these changes sends a view that is at least as recent as the allocator's request.
+        dispatcher.wantedViewRequest = withSchedule { $0.views.request }
         var directives = onChanges(changes, tables)
         observations.turn(at: now)
         directives += follow(dispatcher.onTick(tables: tables, now: now, wallClock: wallClock))
@@ -110,7 +112,9 @@ public struct LeaderDuties: Sendable {
         let routed = routes.hasHeardAll ? routes.all : routes.all + provisionalRoutes
         let answers = exchange(&reachAnswers, with: [:])
         let paths = exchange(&pathAnswers, with: [])
+        let views = exchange(&dispatcher.acknowledgedViews, with: [:])
         withSchedule { schedule in
+            for (node, number) in views { schedule.views.onAcknowledgement(of: number, by: node) }
             for (node, number) in answers { schedule.reach.onAnswer(number, of: node) }
             for (node, answer) in paths { schedule.paths.onAnswer(answer, of: node) }
             schedule.give(mtu: mtu)

@@ -21,6 +21,12 @@ struct AddressBook {
         /// The search continues after the last allocated address and wraps around, so that a freed address is not
         /// reused while others are available.
         var next: UInt32
+        /// Nil outside of ``AllocationLoop``.
+        var memory: AddressMemory?
+        /// The addresses that this book has allocated.
+        var given: Set<UInt32> = []
+        /// The free addresses in the order of the search, once it has found no forgotten one among them.
+        private var remembered: [UInt32]?
 
         /// - Parameter taken: addresses that belong to neither a task nor a service.
         init(_ network: Network, _ subnet: IPv4Network, taken: [IPv4Address], _ tasks: TaskHoldings, next: UInt32?) {
@@ -40,7 +46,16 @@ struct AddressBook {
         @discardableResult
         mutating func insert(_ address: UInt32) -> Bool { ofTasks[address] == nil && others.insert(address).inserted }
 
-        mutating func remove(_ address: UInt32) { others.remove(address) }
+        mutating func give(_ address: UInt32) {
+            insert(address)
+            given.insert(address)
+        }
+
+        mutating func remove(_ address: UInt32) {
+            others.remove(address)
+            given.remove(address)
+            remembered = nil
+        }
 
         var hosts: ClosedRange<UInt32> { subnet.address.value + 1...subnet.broadcast.value - 1 }
         var range: ClosedRange<UInt32> { (source.address.value...source.broadcast.value).clamped(to: hosts) }
@@ -56,27 +71,32 @@ struct AddressBook {
             address == range.upperBound ? range.lowerBound : address + 1
         }
 
-        /// Moves the search to the next free address; false if all are in use.
-        mutating func seekFree() -> Bool {
-            if isFull(range) { return false }
+        /// Moves the search to the next spare address; false if there is none.
+        mutating func seekSpare() -> Bool {
+            if remembered != nil || isFull(range) { return false }
             if !range.contains(next) { next = range.lowerBound }
-            while isUsed(next) { next = following(next) }
-            return true
+            var free: [UInt32] = []
+            for _ in range {
+                if isSpare(next) { return true }
+                if !isUsed(next) { free.append(next) }
+                next = following(next)
+            }
+            remembered = free
+            return false
         }
 
-        /// Allocates the next free address; nil if all are in use.
-        mutating func take() -> UInt32? {
-            guard seekFree() else { return nil }
-            let first = next
-            while isUsed(next) || ofSlots.contains(next) {
-                next = following(next)
-                if next == first { break }
-            }
-            let address = next
-            others.insert(address)
+        /// Allocates the next spare address, or else any free one; nil if all are in use.
+        mutating func take(for service: ServiceID?) -> UInt32? {
+            guard let address = seekSpare() ? next : lastResort(for: service) else { return nil }
+            give(address)
             next = following(address)
             passVirtualIPs()
             return address
+        }
+
+        private func lastResort(for service: ServiceID?) -> UInt32? {
+            let free = (remembered ?? []).filter { !isUsed($0) }
+            return memory?.fallback(among: free.filter { !ofSlots.contains($0) }, for: service) ?? free.first
         }
 
         /// Moves the search beyond a pair that was allocated ahead of it. Clients may remember those addresses, so they
@@ -85,8 +105,10 @@ struct AddressBook {
             while virtual.contains(next) { next += 1 }
         }
 
+        /// Whether the address is free, and neither a slot nor a node has a claim to it.
         func isSpare(_ address: UInt32) -> Bool {
             range.contains(address) && !isUsed(address) && !ofSlots.contains(address)
+                && memory?.isForgotten(address) != false
         }
     }
 
@@ -157,9 +179,10 @@ struct AddressBook {
 
     func isInUse(_ network: NetworkID) -> Bool { inUse.contains(network) }
 
-    mutating func take(from network: NetworkID) throws(Failure) -> IPv4Address {
+    /// - Parameter service: the service whose task gets the address.
+    mutating func take(from network: NetworkID, for service: ServiceID? = nil) throws(Failure) -> IPv4Address {
         // Mutate the pool in place: a copy takes time proportional to the addresses in use.
-        if let address = pools[network]?.take() { return IPv4Address(value: address) }
+        if let address = pools[network]?.take(for: service) { return IPv4Address(value: address) }
         guard let pool = pools[network] else {
             throw Failure(.failedPrecondition, "network \(network) has no subnet yet")
         }
@@ -182,9 +205,9 @@ struct AddressBook {
             return (0..<OrchestrationLimits.addressesSearchedForPair).lazy.map { pool.next &+ $0 }
                 .first { $0.isMultiple(of: 2) && pool.isSpare($0) && pool.isSpare($0 + 1) }
         }
-        _ = pools[network]?.seekFree()
+        _ = pools[network]?.seekSpare()
         guard let address = pools[network].flatMap(half) else { return try take(from: network) }
-        pools[network]?.insert(address)
+        pools[network]?.give(address)
         pools[network]?.virtual.insert(address)
         pools[network]?.passVirtualIPs()
         return IPv4Address(value: address)
@@ -201,15 +224,16 @@ struct AddressBook {
     }
 
     /// Gives a slot's address to its next task, whether or not earlier ones hold it.
-    mutating func take(_ kept: SlotAddress) { pools[kept.network]?.insert(kept.address.value) }
+    mutating func take(_ kept: SlotAddress) { pools[kept.network]?.give(kept.address.value) }
 
     /// Allocates a task's address, which may be its service's static address.
-    mutating func take(for spec: NetworkAttachmentSpec) throws(Failure) -> IPv4Address {
-        guard let address = spec.address else { return try take(from: spec.network) }
+    mutating func take(for spec: NetworkAttachmentSpec, of service: ServiceID? = nil) throws(Failure) -> IPv4Address {
+        guard let address = spec.address else { return try take(from: spec.network, for: service) }
         let place = Place(network: spec.network, address: address.value)
         guard let isFree = ownPlaces[place] else { return try take(address, from: spec.network) }
         guard isFree else { throw inUse(address, of: spec.network) }
         ownPlaces[place] = false
+        pools[spec.network]?.give(address.value)
         return address
     }
 
@@ -230,6 +254,7 @@ struct AddressBook {
                 "no configured subnet contains IP address \(address): network \(pool.name) has \(pool.subnet)")
         }
         guard pools[network]?.insert(address.value) == true else { throw inUse(address, of: network) }
+        pools[network]?.give(address.value)
         return address
     }
 
@@ -249,6 +274,36 @@ struct AddressBook {
 }
 
 extension AddressBook {
+    /// Has the book avoid the addresses that nodes may know. A network without a memory gets one.
+    ///
+    /// - Parameter ended: the ended tasks of each network, oldest first.
+    mutating func recall(
+        _ memories: [NetworkID: AddressMemory], ended: [NetworkID: [ClusterTask]], _ tables: ClusterTables
+    ) {
+        tables.networks.forEachUnordered { network in
+            guard let pool = pools[network.id] else { return }
+            let isOccupied = inUse.contains(network.id) || pool.virtualIPs > 0
+            pools[network.id]?.memory =
+                memories[network.id]
+                ?? AddressMemory(of: network, used: pool.used, isOccupied: isOccupied, ended: ended[network.id] ?? [])
+        }
+    }
+
+    /// The memories with this book's allocations. Opens a request to the nodes if a network needs one.
+    func memories(_ survey: inout ViewSurvey, _ tables: ClusterTables) -> [NetworkID: AddressMemory] {
+        var isRequested = false
+        let memories = pools.compactMapValues { pool -> AddressMemory? in
+            guard var memory = pool.memory else { return nil }
+            if !pool.given.isEmpty { memory.noteAllocation(of: pool.given, next: pool.next, in: pool.range) }
+            if !survey.isOpen, memory.needsRequest(usedCount: pool.usedCount, in: pool.range, tables) {
+                isRequested = memory.onRequest(used: pool.used + pool.ofSlots) || isRequested
+            }
+            return memory
+        }
+        if isRequested { survey.open() }
+        return memories
+    }
+
     /// Called after every run of the loop. Checks only if invariants are checked.
     func assertSound() {
         invariant(contradiction == nil, "the addresses in use contradict each other: \(contradiction ?? "")")

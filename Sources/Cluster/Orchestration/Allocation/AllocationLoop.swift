@@ -5,9 +5,10 @@ public import Primitives
 /// Allocates subnets to networks, ingress addresses to nodes, published ports and virtual IPs to services, and
 /// addresses to tasks and plain containers.
 ///
-/// This is the only writer of `Network.allocation`, `Service.ports`, `virtualIPs` and `slotAddresses`, and of a
-/// task's networks, ports and transition from new to pending. It is also the only loop that deletes networks, so no task is attached to one at
-/// the same time. A failed allocation is reported in the task's status and retried when something is freed.
+/// This is the only writer of `Network.allocation` and `knownAddresses`, of `Service.ports`, `virtualIPs` and
+/// `slotAddresses`, and of a task's networks, ports and transition from new to pending. It is also the only loop that
+/// deletes networks, so no task is attached to one at the same time. A failed allocation is reported in the task's
+/// status and retried when something is freed.
 public struct AllocationLoop: CachingLoop {
     /// The subnets of this manager's interfaces; no subnet is allocated that overlaps them.
     public var hostRoutes: [IPv4Network]
@@ -16,7 +17,10 @@ public struct AllocationLoop: CachingLoop {
     /// The MTU of new networks, in bytes. While it is nil, networks without an explicit MTU wait.
     public var mtu: UInt16?
 
+    var views: ViewSurvey = ViewSurvey()
+
     private var cursors: [NetworkID: UInt32] = [:]
+    private var memories: [NetworkID: AddressMemory] = [:]
     /// Tasks without addresses.
     private var waiting: Set<TaskID> = []
     private var holdings = TaskHoldings()
@@ -36,6 +40,10 @@ public struct AllocationLoop: CachingLoop {
         var batch = ChangeBatch()
         for id in exchange(&proposed, with: []) { if let task = tables.tasks[id] { holdings.hold(task) } }
         var book = AddressBook(tables, cursors: cursors, holdings: holdings)
+        if let absent = views.close(tables) {
+            for id in memories.keys { memories[id]?.onRequestClosed(absent: absent) }
+        }
+        book.recall(memories, ended: changes == nil && memories.isEmpty ? endedTasks(tables) : [:], tables)
         var slots = SlotAddresses(tables, &book)
         let networkFailures = allocateNetworks(tables, &batch)
         addNodes(tables, &book, &batch)
@@ -47,8 +55,33 @@ public struct AllocationLoop: CachingLoop {
         deleteRemoved(tables, book, &batch)
         book.assertSound()
         cursors = book.cursors
-        isUnsettled = !batch.isEmpty
-        return LoopOutput(transactions: batch.transactions(at: now))
+        memories = book.memories(&views, tables)
+        // The records come first in the log, so that a new leader finds no address that they lack.
+        let records = recordKnownAddresses(tables, besides: batch)
+        isUnsettled = !batch.isEmpty || !records.isEmpty
+        return LoopOutput(transactions: records.transactions(at: now) + batch.transactions(at: now))
+    }
+
+    /// The ended tasks of each network, oldest first.
+    private func endedTasks(_ tables: ClusterTables) -> [NetworkID: [ClusterTask]] {
+        var ended: [ClusterTask] = []
+        tables.tasks.forEachUnordered { if $0.status.state.isTerminal, !$0.networks.isEmpty { ended.append($0) } }
+        ended.sortOldestFirst()
+        var found: [NetworkID: [ClusterTask]] = [:]
+        for task in ended {
+            for attachment in task.networks { found[attachment.network, default: []].append(task) }
+        }
+        return found
+    }
+
+    /// Writes the outdated records, except for the networks that `batch` changes: those follow in the next run.
+    private mutating func recordKnownAddresses(_ tables: ClusterTables, besides batch: ChangeBatch) -> ChangeBatch {
+        var records = ChangeBatch()
+        let outdated = tables.networks.sorted.filter { !$0.isRemoved && !batch.changes(.network($0.id)) }
+            .compactMap { memories[$0.id]?.update(of: $0) }
+        if outdated.isEmpty || StoredFeature.refusal(of: [.knownAddress], in: tables) != nil { return records }
+        for network in outdated { records.add(.update(.network(network), bySpec: false)) }
+        return records
     }
 
     func contradiction(to tables: ClusterTables) -> String? { holdings.contradiction(to: tables) }
@@ -79,6 +112,9 @@ public struct AllocationLoop: CachingLoop {
                 if case .task(let old) = before {
                     holdings.follow(old, task)
                     let hasEnded = !old.status.state.isTerminal && task.status.state.isTerminal
+                    for attachment in task.networks where hasEnded {
+                        memories[attachment.network]?.noteEnd(of: task, in: attachment.network)
+                    }
                     if hasEnded && old.mayHaveAllocation || (old.holdsPorts && !task.holdsPorts) { isRelevant = true }
                 }
             case (.task(let task), _):
@@ -287,7 +323,7 @@ public struct AllocationLoop: CachingLoop {
             for spec in wanted {
                 let kept = slots.address(for: task, in: spec, book)
                 if let kept { book.take(kept) }
-                let address = if let kept { kept.address } else { try book.take(for: spec) }
+                let address = if let kept { kept.address } else { try book.take(for: spec, of: task.serviceID) }
                 attachments.append(
                     NetworkAttachment(
                         network: spec.network, address: address, aliases: spec.aliases,
