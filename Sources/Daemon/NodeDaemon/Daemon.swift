@@ -116,6 +116,7 @@ public actor Daemon {
                 let warnings =
                     ServiceValidation.warningsOfAliases(in: spec)
                     + spec.warningsOfReplicaVolumes(replacing: existing?.spec)
+                    + tables.warningsOfCommonVolumes(in: spec, of: existing)
                     + spec.warningsOfAutoUpdate(in: tables)
                 guard let existing else { return warnings }
                 return warnings + tables.warningsOfUnheardNodes(updating: existing)

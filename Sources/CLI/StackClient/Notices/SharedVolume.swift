@@ -10,7 +10,9 @@ struct SharedVolume {
 
     /// Leaves out the volumes that are meant to differ by node or replica, those whose users stay together, and
     /// external ones, which may be network shares. Pure.
-    static func all(in specs: [ServiceSpec]) -> [SharedVolume] {
+    ///
+    /// - Parameter spread: the names of the services that run on several nodes already.
+    static func all(in specs: [ServiceSpec], spread: Set<String> = []) -> [SharedVolume] {
         var users: [String: [ServiceSpec]] = [:]
         var written: Set<String> = []
         for spec in specs where spec.mode != .replicated(0) {
@@ -22,7 +24,17 @@ struct SharedVolume {
                 if !mount.readOnly { written.insert(name) }
             }
         }
-        return written.sorted().map { SharedVolume(name: $0, users: users[$0] ?? []) }.filter(\.maySplit)
+        return written.sorted().map { SharedVolume(name: $0, users: users[$0] ?? []) }.filter { volume in
+            volume.maySplit && (!volume.isJoined || volume.users.contains { spread.contains($0.name) })
+        }
+    }
+
+    /// Whether the scheduler keeps the replicas of its writers on one node, which suits all other users too.
+    private var isJoined: Bool {
+        let replicated = users.filter { $0.mode != .replicated(1) || $0.isAutoscaled }
+        return !replicated.isEmpty && Set(users.map(\.task.placement.constraints)).count == 1
+            && users.allSatisfy { $0.labels[SlotHomes.label] != "false" }
+            && replicated.allSatisfy { spec in spec.commonVolumes.contains { $0.folderName == name && !$0.readOnly } }
     }
 
     private var maySplit: Bool {
@@ -32,7 +44,7 @@ struct SharedVolume {
             return spec.mode != .global && spec.mode != .globalJob && names.isDisjoint(with: partners)
         }
         guard let only = free.first, free.count == 1 else { return !free.isEmpty }
-        if only.isSticky || only.task.placement.maxReplicasPerNode == 1 { return false }
+        if only.labels[SlotHomes.label] != nil || only.task.placement.maxReplicasPerNode == 1 { return false }
         switch only.mode {
         case .replicated(let count), .replicatedJob(let count, _): return count > 1 || only.isAutoscaled
         case .global, .globalJob: return false
@@ -44,9 +56,25 @@ struct SharedVolume {
             + "do not see the same files. To share them, constrain the tasks to one node, or use network storage"
     }
 
+    /// The deployed services with common volumes whose tasks run on several nodes.
+    private static func spreadServices(of survey: StackSurvey, _ engine: EngineClient) async -> Set<String> {
+        let names = survey.plan.services.map(\.spec).filter { !$0.commonVolumes.isEmpty }.map(\.name)
+        let services = survey.deployed.filter { service in
+            names.contains(service.Spec.Name ?? "") && service.Spec.Mode?.Replicated?.Replicas ?? 0 > 1
+        }
+        guard !services.isEmpty, let filters = try? EngineClient.filters(services.map { ("service", $0.ID) }),
+            let tasks = try? await engine.get(["tasks"], filters, as: [Docker.Task].self)
+        else { return [] }
+        let spread = services.filter { service in
+            let running = tasks.filter { $0.ServiceID == service.ID && $0.Status.State == "running" }
+            return Set(running.compactMap(\.NodeID)).count > 1
+        }
+        return Set(spread.compactMap(\.Spec.Name))
+    }
+
     /// Names the shared volumes whose users' constraints allow more than one node.
-    static func notices(for plan: StackPlan, _ engine: EngineClient) async -> [String] {
-        let volumes = all(in: plan.services.map(\.spec))
+    static func notices(for survey: StackSurvey, _ engine: EngineClient) async -> [String] {
+        let volumes = all(in: survey.plan.services.map(\.spec), spread: await spreadServices(of: survey, engine))
         // The trial of a global service with the same constraints lists the nodes that they allow.
         var probes: [[Constraint]: ServiceSpec] = [:]
         for user in volumes.flatMap(\.users) where probes[user.task.placement.constraints] == nil {

@@ -64,7 +64,7 @@ extension DeploymentReview {
         }
         try await reviewWriters(of: survey, engine)
         notices += WarningSummary.lines(plan.hintsOnRanges(among: survey.objects.networks))
-        notices += await SharedVolume.notices(for: plan, engine)
+        notices += await SharedVolume.notices(for: survey, engine)
         let neighbors = try await surroundings
         losses += neighbors.losses
         notices += neighbors.hints

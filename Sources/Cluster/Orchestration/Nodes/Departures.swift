@@ -52,7 +52,9 @@ struct Departures {
         fileprivate mutating func volumeTie(of service: Service) -> VolumeTie {
             if let known = ties[service.id] { return known }
             let mayHaveVolumes = !service.volumeBindings.isEmpty || volumeOwners.contains(service.id)
-            let tie = mayHaveVolumes ? tables.volumeTie(of: service) : service.spec.volumeTie
+            let tie =
+                mayHaveVolumes || !service.spec.commonVolumes.isEmpty
+                ? tables.volumeTie(of: service) : service.spec.volumeTie
             ties[service.id] = tie
             return tie
         }

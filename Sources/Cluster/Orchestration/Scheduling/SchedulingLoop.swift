@@ -131,6 +131,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 // These settings determine the tasks' affinities and their ties to volumes, and whether they start first.
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
                     || before.spec.volumeTie != after.spec.volumeTie || before.volumeBindings != after.volumeBindings
+                    || before.spec.commonVolumes != after.spec.commonVolumes
                     || before.updateConfig.order != after.updateConfig.order
                     || before.spec.backupLabels != after.spec.backupLabels
                 {

@@ -16,7 +16,9 @@ struct SchedulingRound {
     /// Created for the first task that may share files.
     private var sharing: SharingServices?
     /// The nodes of the tasks with mounts that this round has assigned.
-    private var newPlaces: [ServiceID: NodeID] = [:]
+    private(set) var newPlaces: [ServiceID: NodeID] = [:]
+    /// See ``findCommonPlace(of:)``.
+    var commonPlaces: [ServiceID: CommonPlace] = [:]
     /// The nodes on which tasks assigned in this round will create their volumes.
     var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
@@ -76,7 +78,7 @@ struct SchedulingRound {
             if users == nil, tables.services[task.serviceID]?.spec.localVolumeTie != VolumeTie.none {
                 users = VolumeUsers(tables)
             }
-            data[task.id] = tables.placement(of: task, users)
+            data[task.id] = tables.placement(of: task, users, common: findCommonPlace(of: task.serviceID))
         }
     }
 
@@ -120,9 +122,19 @@ struct SchedulingRound {
         return obstacle(to: task, index) == nil && !candidate(ServiceVersion(of: task), index).isFailing
     }
 
+    /// Replicas whose common volumes do not exist yet come last and one by one, so that each can join an earlier task.
     mutating func placeAll(_ tasks: [ClusterTask]) {
+        placeAtOnce(tasks.filter { commonPlaces[$0.serviceID] != .open })
+        let joining = tasks.filter { commonPlaces[$0.serviceID] == .open }
+        for task in joining.sorted(by: { ($0.slot, $0.id) < ($1.slot, $1.id) }) where !batch.isFull {
+            joinFirstReplica(task)
+            placeAtOnce([task])
+        }
+    }
+
+    private mutating func placeAtOnce(_ tasks: [ClusterTask]) {
         var groups: [ServiceVersion: [ClusterTask]] = [:]
-        for task in tasks {
+        for task in tasks where !awaitsMove(task) {
             preferReturnedData(for: task)
             if awaitsPathsOfSidecars(task) || placeByPaths(task) { continue }
             if task.nodeID == nil {

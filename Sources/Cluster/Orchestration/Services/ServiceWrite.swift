@@ -115,6 +115,7 @@ extension ServiceUpdates {
         let now = tables.startOfRun(of: spec, at: now)
         var updated = updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
             .keepingRollbackTarget(of: service, in: tables, now: now).revived(in: tables)
+        if spec.mode == .replicated(1), !spec.isAutoscaled { updated.isSpread = false }
         // No outdated task would begin the update, which watches the new ones.
         if updated.update == nil, updated.taskVersion != service.taskVersion, !spec.mode.isJob,
             tables.awaitsDeployment(service)

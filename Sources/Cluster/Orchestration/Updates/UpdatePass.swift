@@ -339,7 +339,7 @@ struct UpdatePass {
             slot.outdated.first { $0.isInPlace && service.spec.task.volume(redefinedSince: $0.spec) != nil }?.nodeID
         }
         guard let own = node(of: slot) else { return nil }
-        if config.order == .startFirst, case .number = slot.key, service.spec.volumeTie != .firm {
+        if config.order == .startFirst, case .number = slot.key, !isTied {
             let used = Set(progress.slots.flatMap { $0.outdated + $0.current }.compactMap(\.nodeID))
             let free = tables.nodes.sorted.filter { $0.isAvailable && !used.contains($0.id) }
             // A node that another slot has just left is not free: that slot's new task is about to take it.
@@ -365,6 +365,9 @@ struct UpdatePass {
         }
         return count
     }
+
+    /// Whether a slot's new task must run on the node of its old one, because of their named volumes.
+    private var isTied: Bool { service.spec.volumeTie == .firm || tables.keepsTogether(service) }
 
     private func isAlive(_ slot: UpdateProgress.Slot) -> Bool {
         slot.outdated.contains(where: \.isInPlace)
@@ -418,8 +421,7 @@ struct UpdatePass {
         }
         let ports = service.ports.isEmpty ? service.spec.taskPorts : service.taskPorts
         let demand = Demand(service.spec.task, ports: ports)
-        // In a slot with a home, the new task must run on the same node as the old one.
-        let isTied = service.spec.volumeTie == .firm
+        let isTied = self.isTied
         guard !demand.hostPorts.isEmpty || demand.placement.maxReplicasPerNode > 0 || isTied else { return [:] }
         func node(of slot: UpdateProgress.Slot) -> NodeID? {
             if case .node(let id) = slot.key { id } else if isTied { slot.outdated.first?.nodeID } else { nil }

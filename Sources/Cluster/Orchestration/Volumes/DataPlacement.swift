@@ -14,7 +14,8 @@ import Primitives
 /// claims n2. The move is stronger, so the next task goes to n2 and awaits the data there.
 ///
 /// The service's ``VolumeTie`` says which claims are collected. A single replica or a sticky one gets firm claims, and
-/// waits for its node however long that is down. Other replicas get weak ones, and start elsewhere if they must.
+/// waits for its node however long that is down. So do replicas with a ``CommonPlace``.
+/// Other replicas get weak ones, and start elsewhere if they must.
 ///
 /// If the evidence contradicts itself, or the data is gone, no node is right. ``DataRule`` finds that for each mount,
 /// and the task then waits until the data returns or a user runs `volume use`.
@@ -33,12 +34,16 @@ struct DataPlacement {
         case received
         /// The slot has no binding, and this node has volumes with the names that it mounts.
         case named
+        /// The service's replicas share volumes on this node; see ``CommonPlace``.
+        case common
         /// The slot's volumes have come back from their backups on this node. This is the first of the weak claims.
         case restored
         /// The replica has last used its volumes on this node.
         case lastUsed
         /// The slot has last had a writable bind on this node.
         case folder
+        /// This node has room for all replicas that are to share a volume.
+        case roomy
 
         var isFirm: Bool { self < .restored }
     }
@@ -73,9 +78,14 @@ struct DataPlacement {
 }
 
 extension ClusterTables {
-    /// - Parameter users: precomputed for this state, which reads all nodes. Without them, only the firm claims are found.
-    func placement(of task: ClusterTask, _ users: VolumeUsers?) -> DataPlacement {
+    /// - Parameters:
+    ///   - users: precomputed for this state, which reads all nodes. Without them, only the firm claims are found.
+    ///   - common: the service's, if it is known already.
+    func placement(of task: ClusterTask, _ users: VolumeUsers?, common: CommonPlace? = nil) -> DataPlacement {
         var placement = DataPlacement()
+        if case .node(let node) = common ?? services[task.serviceID].map(commonPlace) {
+            placement.claims[.common] = node
+        }
         let data = slotData(of: task, users)
         placement.claims[data?.hasChoice == true ? .chosen : .bound] = data?.bindings.first?.node
         placement.claims[.named] = data?.home

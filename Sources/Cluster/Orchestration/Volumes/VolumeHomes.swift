@@ -5,6 +5,7 @@ import Primitives
 extension ClusterTables {
     /// How strongly a service's tasks are tied to the nodes with their named or anonymous volumes.
     public func volumeTie(of service: Service) -> VolumeTie {
+        if keepsTogether(service) { return .firm }
         let tie = service.spec.volumeTie
         guard tie == .none else { return tie }
         return !service.volumeBindings.isEmpty || handsOnVolumes(service) ? service.spec.localVolumeTie : tie
@@ -285,7 +286,7 @@ private struct VolumePlace: Comparable {
 }
 
 extension ClusterTask {
-    fileprivate func mounts(anyOf names: [String]) -> Bool {
+    func mounts(anyOf names: [String]) -> Bool {
         spec.container.mounts.contains { $0.folderName.map(names.contains) ?? false }
     }
 

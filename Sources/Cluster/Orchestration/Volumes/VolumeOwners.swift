@@ -99,7 +99,7 @@ extension ClusterTables {
     public func sleepers(on node: Node) -> [ClusterTask] {
         let stopped = stacks.sorted.filter { $0.stoppedAt != nil }.flatMap { services(ofStack: $0.name) }
         let idle = routedServices.filter { $0.isAsleep && !isStopped($0) } + stopped.filter { !$0.spec.mode.isJob }
-        return idle.filter { $0.spec.localVolumeTie == .firm }.flatMap { service in
+        return idle.filter(waitsForVolumes).flatMap { service in
             Set(tasks(of: service.id).map(TaskSlot.init)).sorted().compactMap { slot in
                 guard !tasks(in: slot).contains(where: \.isActive), var task = lastContainer(in: slot),
                     volumeNames(of: task, on: node).contains(where: node.hasOriginal), home(of: task) == node.id
@@ -110,27 +110,31 @@ extension ClusterTables {
         }
     }
 
+    fileprivate func waitsForVolumes(_ service: Service) -> Bool {
+        service.spec.localVolumeTie == .firm || keepsTogether(service)
+    }
+
     /// Whether draining the task's node moves its volumes. `VolumesLoop` then decides when the task stops.
     public func takesVolumesAlong(_ task: ClusterTask) -> Bool {
         guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0,
             let service = services[task.serviceID],
-            service.movesVolumes(of: task, isIdle: service.isAsleep || isStopped(service)),
+            service.movesVolumes(of: task, isIdle: service.isAsleep || isStopped(service), self),
             StoredFeature.refusal(of: [.volumeTransfer], in: self) == nil,
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }
-        let specs = group.slots.compactMap { services[$0.service]?.spec }
+        let users = Set(group.slots.map(\.service)).compactMap { services[$0] }
         let isOneReplica = Set(group.tasks.map(networkSlot)).count == 1
         return group.obstacle == nil
             && (group.slots.count == 1
-                || specs.allSatisfy { !$0.isSticky && (isOneReplica || $0.localVolumeTie == .firm) })
+                || users.allSatisfy { !$0.spec.isSticky && (isOneReplica || waitsForVolumes($0)) })
     }
 }
 
 extension Service {
-    fileprivate func movesVolumes(of task: ClusterTask, isIdle: Bool) -> Bool {
+    fileprivate func movesVolumes(of task: ClusterTask, isIdle: Bool, _ tables: ClusterTables) -> Bool {
         // A replica's successor would not wait for the node without end, so the volumes also move between two starts.
         if spec.hasReplicaVolumes { return task.isInPlace && !task.slotVolumes.isEmpty }
-        guard !spec.isSticky, spec.localVolumeTie == .firm else { return false }
+        guard !spec.isSticky, tables.waitsForVolumes(self) else { return false }
         return task.isActive ? task.status.state == .starting || task.status.state == .running : isIdle
     }
 }

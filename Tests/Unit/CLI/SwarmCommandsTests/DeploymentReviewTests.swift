@@ -208,7 +208,11 @@ import Testing
     }
 
     private static let sharers: [(String, Bool)] = [
-        ("a: {USE}", false), ("a: {USE, deploy: {replicas: 2}}", true), ("a: {USE}, b: {USE}", true),
+        ("a: {USE}", false), ("a: {USE, deploy: {replicas: 2}}", false), ("a: {USE}, b: {USE}", true),
+        ("a: {USE, deploy: {replicas: 2, placement: {preferences: [{spread: node.labels.zone}]}}}", true),
+        ("a: {USE, deploy: {replicas: 2}}, b: {USE}", false),
+        ("a: {USE, deploy: {replicas: 2}}, b: {USE, deploy: {placement: {constraints: [node.role==worker]}}}", true),
+        ("a: {USE, x-sticky: false, deploy: {replicas: 2}}", false),
         ("a: {USE, deploy: {mode: global}}", false), ("a: {USE, x-sticky: true, deploy: {replicas: 2}}", false),
         ("a: {USE}, b: {USE, x-affinity: {with: [a]}}", false), ("a: {USE}, b: {USE, deploy: {replicas: 0}}", false),
     ]

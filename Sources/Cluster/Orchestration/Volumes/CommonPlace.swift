@@ -1,0 +1,101 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// Where a service's replicas run if they mount the same local volumes. They see the same files only on one node.
+enum CommonPlace: Equatable {
+    /// The service has one replica, or no such volumes.
+    case free
+    /// The replicas have these volumes on several nodes already, and go on spreading.
+    case spread
+    /// No node has reported the volumes yet.
+    case open
+    case node(NodeID)
+
+    var isOneNode: Bool { self != .free && self != .spread }
+}
+
+extension ClusterTables {
+    /// Whether all replicas run on the node of their common volumes, and wait for it.
+    public func keepsTogether(_ service: Service) -> Bool { commonPlace(of: service).isOneNode }
+
+    /// Reads all nodes and the service's tasks, unless its spec or record decides.
+    func commonPlace(of service: Service) -> CommonPlace {
+        guard case .replicated(2...) = service.spec.mode, !isMutant("REPLICAS_SPLIT") else { return .free }
+        let names = commonVolumes(of: service)
+        if names.isEmpty { return .free }
+        if service.isSpread { return .spread }
+        var holders: [NodeID: [NodeVolume]] = [:]
+        nodes.forEachUnordered { node in
+            let own = names.compactMap(node.volumes.named).filter {
+                isOwn($0, of: node.id) && !isLeftByFailure($0, on: node)
+                    && ($0.isOf(service: service.spec.name) || node.satisfies(service.spec.task.placement))
+            }
+            if !own.isEmpty { holders[node.id] = own }
+        }
+        if holders.count < 2 { return holders.keys.first.map(CommonPlace.node) ?? .open }
+        let used = nodesOfReplicas(of: service).filter { holders[$0] != nil }
+        if let node = used.first { return used.count == 1 ? .node(node) : .spread }
+        // A removed stack has left the volumes of its replicas.
+        let users = holders.values.compactMap { $0.first { $0.isOf(service: service.spec.name) }?.usedBy }
+        if Set(users).count > 1 { return .spread }
+        let ranks = holders.map { node, volumes in (volumes.count, volumes.map(\.usedAt).max() ?? .zero, node) }
+        return ranks.max(by: <).map { .node($0.2) } ?? .open
+    }
+
+    /// The sorted names of the service's ``ServiceSpec/commonVolumes`` that are folders, and that a service writes to.
+    func commonVolumes(of service: Service) -> [String] {
+        let mounts = service.spec.commonVolumes.filter { !$0.readOnly || hasWriter($0) }
+        if mounts.isEmpty { return [] }
+        var names = Set(mounts.compactMap(\.folderName))
+        if names.contains(where: { $0.contains("{{") }) {
+            var random = SeededRandom(seed: 1)
+            let task = TaskFactory.task(of: service, slot: .number(1), now: .zero, random: &random)
+            names = Set(names.map { task.expanded($0, on: NodeNames(NodeID(value: 0), nil)) })
+        }
+        // A volume that has a driver on any node is not a local directory, whatever the spec says.
+        nodes.forEachUnordered { node in names = names.filter { node.volumes.named($0)?.isMounted != true } }
+        return names.sorted()
+    }
+
+    /// Whether a service that keeps the volume on one node writes to it.
+    private func hasWriter(_ mount: Mount) -> Bool {
+        var isWritten = false
+        services.forEachUnordered { other in
+            guard
+                other.spec.task.container.mounts.contains(where: { $0.folderName == mount.folderName && !$0.readOnly })
+            else { return }
+            let isSingle = other.spec.mode == .replicated(1) && other.spec.volumeTie == .firm
+            if isSingle || !other.isSpread && !other.spec.commonVolumes.isEmpty { isWritten = true }
+        }
+        return isWritten
+    }
+
+    /// The nodes of the active tasks, and for a task without one, the node of its slot's last container.
+    private func nodesOfReplicas(of service: Service) -> Set<NodeID> {
+        Set(activeTasks(of: service.id).compactMap { $0.nodeID ?? lastContainer(in: TaskSlot(of: $0))?.nodeID })
+    }
+
+    /// Says where further replicas run, if other nodes would take them.
+    public func warningsOfCommonVolumes(in spec: ServiceSpec, of existing: Service?) -> [String] {
+        func mostReplicas(_ spec: ServiceSpec) -> UInt64 {
+            guard case .replicated(let replicas) = spec.mode, !spec.commonVolumes.isEmpty else { return 0 }
+            return max(replicas, spec.autoscaling?.replicas.upperBound ?? 0)
+        }
+        guard mostReplicas(spec) > max(1, existing.map { mostReplicas($0.spec) } ?? 0),
+            nodes.sorted.count(where: { $0.satisfies(spec.task.placement) }) > 1
+        else { return [] }
+        var service = existing ?? Service(id: ServiceID(value: 0), spec: spec)
+        service.spec = spec
+        service.spec.mode = .replicated(mostReplicas(spec))
+        let place = commonPlace(of: service)
+        guard place.isOneNode else { return [] }
+        let node = if case .node(let id) = place, let name = nodes[id]?.hostname { "node " + name } else { "one node" }
+        let names = commonVolumes(of: service)
+        return [
+            "all replicas of \(spec.name) run on \(node), because they share the "
+                + "\(names.count == 1 ? "volume" : "volumes") \(names.joined(separator: ", ")). If each node may have "
+                + "its own files, as with a cache, set `x-sticky: false` (the label \(SlotHomes.label)=false)"
+        ]
+    }
+}
