@@ -37,10 +37,12 @@ extension ContainerSpec {
             .map { (folder.pathNames.starts(with: $0.target.pathNames) ? folder : $0.target).plainPath }
     }
 
+    public static func isDatabaseFolder(_ target: String) -> Bool { databaseFolders.contains(target.plainPath) }
+
     /// Whether a mount at the target has a known database's files, whichever image serves them.
     public func hasDatabaseFiles(at target: String) -> Bool {
         let stated = environment.last { $0.hasPrefix("PGDATA=") }.map { String($0.dropFirst("PGDATA=".count)) }
-        return Self.databaseFolders.contains(target.plainPath)
+        return Self.isDatabaseFolder(target)
             || stated?.pathNames.starts(with: target.pathNames) == true
     }
 

@@ -174,12 +174,20 @@ extension NodeVolumes {
                     // The managers cannot name a volume whose disk is away, because the node does not report it.
                     if spared.contains(name) || (try? checkData(of: name)) == nil {
                         try folders.renewAbandonment(name)
-                    } else if time < limit, claims.users(of: name).isEmpty, let volume = try folders.find(name) {
+                    } else if time < limit, claims.users(of: name).isEmpty, let volume = try folders.find(name),
+                        !outlastsRetention(volume)
+                    {
                         try await removeHere(volume, force: false)
                     }
                 }
             } catch { log.error("the volume \(name), which no task wants any more: \(error)") }
         }
+    }
+
+    /// A known database's volume stays until a user removes it, unless its stack has the two dashes of a preview.
+    private func outlastsRetention(_ volume: Volume) -> Bool {
+        guard let target = volume.slot?.target, ContainerSpec.isDatabaseFolder(target) else { return false }
+        return catalog[volume.name]?.stack.contains("--") != true
     }
 }
 
