@@ -35,8 +35,7 @@ public struct RecoverySelection: Sendable {
             let all = tables.backups(byName[name] ?? [], ofUsedCopiesOr: wanted)
             let sources = sources(of: name, all)
             if sources.isEmpty, let last = all.last, !data.contains(where: { $0.includes(name) }) {
-                warnings.append(
-                    "\(name) is not restored, as this state does not use it; its last backup is \(last.summary)")
+                warnings.append(Self.warning(aboutUnused: name, last))
             }
             for source in sources where !data.contains(where: { $0.node == source.data.node && $0.includes(name) }) {
                 let cover = self.covered(source.data)?.cover
@@ -47,6 +46,10 @@ public struct RecoverySelection: Sendable {
                     warnings.append(
                         "\(source.data.title) is not restored, as only that worker has named the path: check it, and run "
                             + "\(Remedy.restoreVolume("NODE//PATH"))")
+                    continue
+                }
+                if !isRestorable(source.data), source.data.services.isEmpty, let last = all.last {
+                    warnings.append(Self.warning(aboutUnused: source.data.title, last))
                     continue
                 }
                 let policy = tables.nodes[source.data.node].flatMap { tables.backupPolicy(of: name, on: $0) }
@@ -61,6 +64,10 @@ public struct RecoverySelection: Sendable {
         if let id = chosen.first(where: { id in !data.contains { $0.snapshot.hasPrefix(id) } }) {
             throw Failure(.notFound, "no volume or folder of this state has a backup \(id): check --backup and --at")
         }
+    }
+
+    private static func warning(aboutUnused name: String, _ last: StoredBackup) -> String {
+        "\(name) is not restored, as this state does not use it; its last backup is \(last.summary)"
     }
 
     private func covered(_ item: LostData) -> CoveredData? { coverage[item.node]?.first { $0.name == item.name } }
