@@ -42,11 +42,12 @@ extension Agent {
         }
         if record.status.container?.health == .unhealthy { return true }
         guard let exit else { return record.status.state == .starting }
+        let lacksMemory: Bool = exit.wasOutOfMemory && exit.code != 0
         if record.status.state == .starting {
-            return exit.code == ContainerExit.killedCode || exit.wasShutDown || isEnding
+            return lacksMemory || exit.code == ContainerExit.killedCode || exit.wasShutDown || isEnding
         }
         // Only the port monitor tells that a running task has not listened.
-        return exit.wasOutOfMemory && ports[record.task.id] != nil
+        return lacksMemory && ports[record.task.id] != nil
             && wallClock - record.status.timestamp < AgentLimits.conversionTimeout
     }
 }

@@ -7,7 +7,7 @@ import Primitives
 /// - None stops or removes a task during its conversion or first set-up, unless its replica has failed.
 /// - None takes the new image from a database that listens.
 /// - None ends with a version that cannot read the data, in place of one that served.
-/// - Nor does an agent stop an updated store for its health during a conversion.
+/// - Nor does an agent stop a store for its health during its conversion or first set-up.
 struct ConversionChecker {
     static let startPeriod = Duration.seconds(40)
     static let databaseImage = "postgres"

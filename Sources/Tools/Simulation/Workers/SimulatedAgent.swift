@@ -333,7 +333,7 @@ extension SimulatedAgent {
             later(5...50) { [self] in
                 let isConverting = world.deployers.conversions.isConverting(id, now: world.now)
                 act { $0.onHealthResult(id, exitCode: isConverting ? 1 : 0, now: now, wallClock: wallClock) }
-                guard isConverting, let record = records[id], record.task.serviceVersion > 1 else { return }
+                guard isConverting, let record = records[id] else { return }
                 if record.status.container?.health == .unhealthy {
                     world.fail(.safety("\(record.task.name) is stopped for its health during a conversion"))
                 }
