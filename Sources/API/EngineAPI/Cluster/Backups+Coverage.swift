@@ -34,10 +34,12 @@ extension BackupRequests {
 
     /// The nodes' present binds. Without a kit, and for the preview of `kit create`, the scope is that of a new one.
     private func surveyed() async -> (scope: KitScope, faults: [String]) {
-        let isPreview: Bool = tables.cluster?.kit == nil || query.flag("size")
-        do { return try await port.surveyBinds(isPreview: isPreview) } catch {
-            return (isPreview ? tables.newKitScope : tables.kitScope, ["new binds may be missing here: \(error)"])
+        var (scope, faults) = (tables.kitScope, [String]())
+        do { (scope, faults) = try await port.surveyBinds() } catch {
+            faults = ["new binds may be missing here: \(error)"]
         }
+        if tables.cluster?.kit == nil || query.flag("size") { scope.isAutomatic = true }
+        return (scope, faults)
     }
 
     func choose(isIncluded: Bool) async throws -> Response {

@@ -38,9 +38,7 @@ public protocol BackupPort: Sendable {
     /// Saves the cluster's state and images for its recovery kit.
     func saveState() async throws -> (snapshot: String, manifest: KitManifest)
     /// Asks all nodes about their binds and plain containers. The faults name those that have not answered.
-    ///
-    /// - Parameter isPreview: the scope is that of a new kit, as it is without one, and is not stored.
-    func surveyBinds(isPreview: Bool) async throws -> (scope: KitScope, faults: [String])
+    func surveyBinds() async throws -> (scope: KitScope, faults: [String])
     /// A kit's states without their files, oldest first.
     func states(of kit: String, in repository: BackupRepository) async throws -> [SavedFiles]
     func trees(inState id: String, _ tables: ClusterTables) async throws -> [BoundTree]

@@ -74,11 +74,14 @@ public struct BindSurveying: Sendable {
 }
 
 extension ClusterTables {
-    /// The scope after `kit create`, with all defaults that the nodes can store.
+    /// The scope after `kit create`, with the defaults that the nodes can store. Users repeat that command for new
+    /// credentials, so it does not extend an existing kit to folders that may not be meant for its repository.
     public var newKitScope: KitScope {
         var scope = kitScope
         scope.isAutomatic = StoredFeature.refusal(of: [.kitScope], in: self) == nil
-        if StoredFeature.refusal(of: [.absoluteBinds], in: self) == nil { scope.savesAbsoluteBinds = true }
+        if cluster?.kit == nil, StoredFeature.refusal(of: [.absoluteBinds], in: self) == nil {
+            scope.savesAbsoluteBinds = true
+        }
         return scope
     }
 

@@ -84,8 +84,8 @@ struct BackupAdapter: BackupPort {
 
     func saveState() async throws -> (snapshot: String, manifest: KitManifest) { try await daemon.stateSaver.save() }
 
-    func surveyBinds(isPreview: Bool) async throws -> (scope: KitScope, faults: [String]) {
-        try await KitBinds(daemon: daemon).survey(measuresFiles: true, isPreview: isPreview)
+    func surveyBinds() async throws -> (scope: KitScope, faults: [String]) {
+        try await KitBinds(daemon: daemon).survey(measuresFiles: true)
     }
 
     func states(of kit: String, in repository: BackupRepository) async throws -> [SavedFiles] {

@@ -22,9 +22,7 @@ struct KitBinds: Sendable {
     let daemon: Daemon
 
     /// Stores the answers while there is a kit. A node that does not answer keeps its last survey.
-    ///
-    /// - Parameter isPreview: ask as for a new kit, and store nothing.
-    func survey(measuresFiles: Bool, isPreview: Bool = false) async throws -> (scope: KitScope, faults: [String]) {
+    func survey(measuresFiles: Bool) async throws -> (scope: KitScope, faults: [String]) {
         guard let manager = daemon.runtime?.manager else {
             throw Failure(.unavailable, "this node is no longer a manager")
         }
@@ -38,11 +36,11 @@ struct KitBinds: Sendable {
                     ]
                 )
             }
-            let isStored: Bool = !isPreview && tables.cluster?.kit != nil
-            let asked: KitScope = isStored ? tables.kitScope : tables.newKitScope
+            let hasKit: Bool = tables.cluster?.kit != nil
+            let asked: KitScope = hasKit ? tables.kitScope : tables.newKitScope
             let (surveys, faults) = await surveys(tables, asked, measuresFiles: measuresFiles)
             let scope = try tables.kitScope(asked, with: surveys, now: Clock.wallTime)
-            guard isStored, var cluster = manager.tables.cluster, cluster.kit != nil, cluster.kitScope != scope else {
+            guard hasKit, var cluster = manager.tables.cluster, cluster.kit != nil, cluster.kitScope != scope else {
                 return (scope, faults)
             }
             // The answers are outdated after a user's choice, or another survey.

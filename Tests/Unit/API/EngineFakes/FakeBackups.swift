@@ -32,7 +32,7 @@ public struct FakeBackups: BackupPort {
 
     public func open(_ repository: BackupRepository, usesMachineRole: Bool, isForKit: Bool) throws { throw failure }
     public func saveState() throws -> (snapshot: String, manifest: KitManifest) { throw failure }
-    public func surveyBinds(isPreview: Bool) throws -> (scope: KitScope, faults: [String]) { throw failure }
+    public func surveyBinds() throws -> (scope: KitScope, faults: [String]) { throw failure }
     public func states(of kit: String, in repository: BackupRepository) throws -> [SavedFiles] { throw failure }
     public func trees(inState id: String, _ tables: ClusterTables) throws -> [BoundTree] { throw failure }
     public func verify(_ kit: KitFile) throws -> KitManifest { throw failure }
