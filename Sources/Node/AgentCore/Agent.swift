@@ -641,6 +641,7 @@ extension Agent {
         // Only the preparation sees the image.
         if phase != .prepared { status.container?.exposedPort = record.status.container?.exposedPort ?? 0 }
         status.container?.findings.formUnion(record.status.findings)
+        status.container?.writtenBinds = record.status.writtenBinds
         if status.container?.admittedAddresses.isEmpty == true {
             status.container?.admittedAddresses = record.status.container?.admittedAddresses ?? []
         }

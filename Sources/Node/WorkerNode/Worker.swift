@@ -705,9 +705,13 @@ public actor Worker {
 
     private func watch(_ id: TaskID) {
         guard waits[id] == nil else { return }
+        if let news = runtime.bindWrites.news(of: id) {
+            run { for await targets in news { await self.noteWrites(of: id, to: targets) } }
+        }
         waits[id] = Task { [runtime, log] in
             do {
                 let exit = try await runtime.waitForExit(of: id)
+                self.noteWrites(of: id, to: await runtime.finalWrites(of: id))
                 self.exited(id, exit)
             } catch {
                 if Task.isCancelled { return }
@@ -715,6 +719,10 @@ public actor Worker {
                 self.exited(id, ContainerExit(code: ContainerExit.unknownCode, finishedAt: Clock.wallTime))
             }
         }
+    }
+
+    private func noteWrites(of id: TaskID, to targets: [String]) {
+        if !targets.isEmpty { act { agent, _, _ in agent.onWrites(id, to: targets) } }
     }
 
     private func exited(_ id: TaskID, _ exit: ContainerExit) {

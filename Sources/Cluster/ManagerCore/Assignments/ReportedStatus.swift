@@ -2,6 +2,8 @@ import ClusterModel
 import Primitives
 
 extension TaskStatus {
+    private static let writtenBindsMax: Int = 16
+
     /// The status with its strings truncated, since an agent could send more than fits in the log.
     var bounded: TaskStatus {
         var status = self
@@ -19,6 +21,11 @@ extension TaskStatus {
         status.container?.containerID = container?.containerID.cut(to: AssignmentLimits.containerIDBytes) ?? ""
         if let ports = container?.listeningPorts, ports.count > ModelLimits.listeningPorts {
             status.container?.listeningPorts = Array(ports.prefix(ModelLimits.listeningPorts))
+        }
+        if !writtenBinds.isEmpty {
+            status.container?.writtenBinds = writtenBinds.prefix(Self.writtenBindsMax).filter {
+                $0.utf8.count <= AssignmentLimits.statusTextBytes
+            }
         }
         if let addresses = container?.admittedAddresses, !addresses.isEmpty {
             status.container?.admittedAddresses = addresses.prefix(VersionPorts.addressCount).filter(
@@ -72,6 +79,7 @@ extension [Change] {
             if case .observeTask(let id, var status) = change {
                 status.quotedBytes = 0
                 status.container?.removeFindings()
+                status.container?.writtenBinds = []
                 return .observeTask(id, status)
             }
             guard case .observeNode(let id, let status, var description?) = change else { return change }

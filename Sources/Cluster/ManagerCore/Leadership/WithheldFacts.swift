@@ -13,6 +13,8 @@ struct WithheldFacts {
     private var sessions: Set<SessionID> = []
     /// Sessions whose agents must report their tasks again, with the listening ports.
     private var portSessions: Set<SessionID> = []
+    /// The same for the binds to which tasks have written.
+    private var writeSessions: Set<SessionID> = []
     /// The last report of each node that is not stored in full, by the feature that it waits for.
     private var volumes: [StoredFeature: [NodeID: Volumes]] = [:]
     private var conditions: [NodeID: [NodeCondition]] = [:]
@@ -100,6 +102,12 @@ struct WithheldFacts {
         {
             for index in reports.indices { reports[index].status.container?.removeFindings() }
         }
+        if reports.contains(where: { !$0.status.writtenBinds.isEmpty }),
+            StoredFeature.refusal(of: [.folderWrite], in: tables) != nil
+        {
+            writeSessions.insert(session)
+            for index in reports.indices { reports[index].status.container?.writtenBinds = [] }
+        }
         guard reports.contains(where: { $0.status.container?.listeningPorts.isEmpty == false }),
             StoredFeature.refusal(of: [.listeningPort], in: tables) != nil
         else { return reports }
@@ -129,7 +137,10 @@ struct WithheldFacts {
         return exchange(&conditions, with: [:]).sorted { $0.key < $1.key }
     }
 
-    mutating func onDisconnect(_ session: SessionID) { portSessions.remove(session) }
+    mutating func onDisconnect(_ session: SessionID) {
+        portSessions.remove(session)
+        writeSessions.remove(session)
+    }
 
     /// The sessions to restart now. Each is returned only once.
     mutating func takeDue(_ tables: ClusterTables) -> [SessionID] {
@@ -139,6 +150,9 @@ struct WithheldFacts {
         }
         if !portSessions.isEmpty, StoredFeature.refusal(of: [.listeningPort], in: tables) == nil {
             due.formUnion(exchange(&portSessions, with: []))
+        }
+        if !writeSessions.isEmpty, StoredFeature.refusal(of: [.folderWrite], in: tables) == nil {
+            due.formUnion(exchange(&writeSessions, with: []))
         }
         return due.sorted()
     }

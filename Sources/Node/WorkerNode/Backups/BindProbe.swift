@@ -13,7 +13,7 @@ final class BindProbe: Sendable {
     private static let pollInterval = Duration.milliseconds(5)
     private static let namedMountPoints = 32
     private static let projectLabel = "com.docker.compose.project.working_dir"
-    private static let shares: Set = [
+    static let shares: Set = [
         "9p", "afs", "ceph", "cifs", "fuse.ceph-fuse", "fuse.glusterfs", "fuse.juicefs", "fuse.rclone", "fuse.s3fs",
         "fuse.sshfs", "lustre", "nfs", "nfs4", "smb3",
     ]

@@ -17,12 +17,38 @@ extension ContainerTasks {
                 }
             } catch { log.warning("task \(task.name) is not replaced if its bound files are edited: \(error)") }
         }
+        await watchWrites(of: task, in: container, startedAt: nil)
         try await container.start()
+    }
+
+    /// See ``BindWrites``. Only a replica can stay with a folder.
+    private func watchWrites(of task: ClusterTask, in container: Container, startedAt: Timestamp?) async {
+        let mounts = asOnThisNode(task).spec.container.mounts
+        guard task.slot > 0, !task.isOfJob, mounts.contains(where: { !$0.readOnly && $0.dataPath != nil }) else {
+            return
+        }
+        do {
+            try await OwnThread.run("binds") { [self, pid = container.pid] in
+                try bindWrites.begin(task.id, pid: pid, mounts: mounts, startedAt: startedAt)
+            }
+        } catch { log.warning("cannot tell whether task \(task.name) writes to its binds: \(error)") }
+    }
+
+    /// The targets of the binds to which a container has written until its exit.
+    func finalWrites(of task: TaskID) async -> [String] {
+        guard bindWrites.news(of: task) != nil else { return [] }
+        defer { bindWrites.forget(task) }
+        return (try? await OwnThread.run("binds") { [self] in bindWrites.finalTargets(of: task) }) ?? []
     }
 
     func resumeBoundFiles(of tasks: [TaskID]) async throws {
         try await OwnThread.run("binds") { [self] in
             for task in tasks { boundFiles.resume(folder(of: task)) }
+        }
+        for id in tasks {
+            guard let task = records[id]?.task, let container = container(of: id), let start = container.startedAt
+            else { continue }
+            await watchWrites(of: task, in: container, startedAt: start)
         }
     }
 

@@ -18,6 +18,9 @@ final class WriteWatch: Sendable {
     /// The kernel's limit of queued events. It ends a batch although a writer goes on.
     private static let batchEventsMax: Int = 16_384
 
+    /// Closing also shows a new empty file, and writes through a memory mapping.
+    private static let mountEvents: UInt64 = UInt64(FAN_MODIFY | FAN_CLOSE_WRITE)
+
     private let group: OwnedDescriptor
 
     init() throws(Errno) {
@@ -41,6 +44,11 @@ final class WriteWatch: Sendable {
         try? mark(FAN_MARK_REMOVE, FAN_CLOSE_WRITE | FAN_EVENT_ON_CHILD, folder)
     }
 
+    /// Watches all files of the mount through which the file was opened, until ``takeWrittenMounts()`` returns it.
+    func add(mountOf file: consuming OwnedDescriptor) throws(Errno) {
+        try checked(fanotify_mark(group.number, UInt32(FAN_MARK_ADD | FAN_MARK_MOUNT), Self.mountEvents, -1, file.path))
+    }
+
     private func mark(_ action: Int32, _ events: Int32, _ path: String) throws(Errno) {
         try checked(fanotify_mark(group.number, UInt32(action | FAN_MARK_DONT_FOLLOW), UInt64(events), -1, path))
     }
@@ -54,17 +62,34 @@ final class WriteWatch: Sendable {
     /// Empties the queue.
     func takeWrites() -> [Write] {
         var writes: [Write] = []
+        takeEvents { descriptor in
+            let file = OpenFile(OwnedDescriptor(adopting: descriptor))
+            guard let key = try? file.key(), let path = file.path, let mountID = file.mountID else { return }
+            writes.append(Write(file: key, folder: OpenFile.folder(of: path), mountID: mountID))
+        }
+        return writes
+    }
+
+    /// Empties the queue, and ends the watch of the mounts that it names.
+    func takeWrittenMounts() -> Set<Int> {
+        var mounts: Set<Int> = []
+        takeEvents { descriptor in
+            _ = fanotify_mark(group.number, UInt32(FAN_MARK_REMOVE | FAN_MARK_MOUNT), Self.mountEvents, descriptor, nil)
+            if let id = OpenFile(OwnedDescriptor(adopting: descriptor)).mountID { mounts.insert(id) }
+        }
+        return mounts
+    }
+
+    /// - Parameter take: closes the descriptor of the written file.
+    private func takeEvents(_ take: (Int32) -> Void) {
         var events = [fanotify_event_metadata](repeating: fanotify_event_metadata(), count: Self.eventsPerRead)
         for _ in 0..<Self.batchEventsMax / Self.eventsPerRead {
             let bytes = events.withUnsafeMutableBytes { Glibc.read(group.number, $0.baseAddress, $0.count) }
             // The kernel drops an event whose file it cannot open, and reports that as an error.
             if bytes < 0, errno == EAGAIN { break }
             for event in events.prefix(max(bytes, 0) / MemoryLayout<fanotify_event_metadata>.size) where event.fd >= 0 {
-                let file = OpenFile(OwnedDescriptor(adopting: event.fd))
-                guard let key = try? file.key(), let path = file.path, let mountID = file.mountID else { continue }
-                writes.append(Write(file: key, folder: OpenFile.folder(of: path), mountID: mountID))
+                take(event.fd)
             }
         }
-        return writes
     }
 }

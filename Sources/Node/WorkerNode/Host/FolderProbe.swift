@@ -109,6 +109,7 @@ final class FolderProbe: Sendable {
             let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ status.st_mtim.tv_nsec
             let mark = isFolder ? UInt64(status.st_ino) : UInt64(truncatingIfNeeded: status.st_size)
             state.stamp = UInt64(truncatingIfNeeded: time) ^ mark.byteSwapped
+            state.isFile = status.st_mode & S_IFMT == S_IFREG
             state.usesWriteAheadLog = usesWriteAheadLog(path, status)
         }
         let (names, depth) = resolved(path)

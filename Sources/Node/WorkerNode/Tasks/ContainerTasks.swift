@@ -23,6 +23,7 @@ public final class ContainerTasks: Sendable {
     let sockets: APISockets
     let paths: FolderProbe
     let boundFiles: BoundFiles
+    let bindWrites: BindWrites = BindWrites()
     private let logs: LogDefaults
     let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
@@ -398,6 +399,7 @@ public final class ContainerTasks: Sendable {
         unjoined.withLock { $0[task] = nil }
         pendingSteps.withLock { $0[task] = nil }
         forgetBoundFiles(of: task)
+        bindWrites.forget(task)
         await host.leaveNetworks(task)
         try await removals.take(id) { [self] in
             let shown = record(ofContainer: id)

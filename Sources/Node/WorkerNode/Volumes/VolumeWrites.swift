@@ -72,7 +72,7 @@ final class VolumeWrites: Sendable {
     }
 
     /// The time when the file's contents, owner or mode last changed: programs cannot set it back.
-    private static func changeTime(of path: String) -> Timestamp? {
+    static func changeTime(of path: String) -> Timestamp? {
         var status = stat()
         return lstat(path, &status) == 0 ? Timestamp(status.st_ctim) : nil
     }
