@@ -251,6 +251,12 @@ extension ProblemSurvey {
                 Docker.Remedy(
                     "Start it without its data", .releaseFolder, service.spec.name, waiting.status.causeSubject ?? ""))
         }
+        if let stayer = gaps.first(where: { $0.lostNode != nil && $0.lostNode == $0.task.nodeID })?.task,
+            let home = stayer.nodeID.flatMap({ tables.nodes[$0] }), tables.sticksOnlyToFolders(stayer, on: home)
+        {
+            problem.remedies.append(
+                Docker.Remedy("Start it without its data", .releaseFolder, service.spec.name, home.hostname))
+        }
         if gaps.contains(where: { $0.task.desiredState <= .running && $0.task.status.state.isTerminal }) {
             problem.remedies.append(
                 Docker.Remedy("Start it again", .restartService, service.spec.name))

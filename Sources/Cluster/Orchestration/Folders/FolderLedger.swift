@@ -37,6 +37,7 @@ struct FolderLedger: Sendable {
                 if after.status.state >= .starting, before.status.state != after.status.state, after.spec.hasBinds {
                     due.insert(after.serviceID)
                 }
+                if before.status.writtenBinds != after.status.writtenBinds { due.insert(after.serviceID) }
             case (_, .service(let service)): if service.spec.task.hasBinds { due.insert(service.id) }
             case (.node(let before), .node(let after)):
                 if before.description?.engineVersion != after.description?.engineVersion { needsScan = true }
@@ -102,6 +103,9 @@ struct FolderLedger: Sendable {
                     folder.stop()
                 }
                 folder.isHeld = need.isHeld(folder, by: spec)
+                if need.isHeldByWrites, tasks.contains(where: { $0.hasWritten(to: record, tables) }) {
+                    folder.hasWrites = true
+                }
             }
             if folder.use == .assigned, folder.serviceID == service.id,
                 case let sent = tasks.filter({ $0.nodeID == record.binding.node && !$0.isUnassigned }), !sent.isEmpty,
@@ -153,7 +157,7 @@ extension StoredVolume {
         guard id != other.id, binding.target == other.binding.target, binding.slot == other.binding.slot,
             binding.slot > 0 || binding.node == other.binding.node
         else { return false }
-        return folder?.use == .started && (name == other.name || folder?.isHeld == false)
+        return folder?.use == .started && (name == other.name || folder?.mayHoldTask == false)
     }
 }
 

@@ -16,6 +16,9 @@ extension BoundFolder {
     var tie: Tie { serviceID.value != 0 ? .firm : use == .refused ? .released : .stopped }
     public var isReleased: Bool { tie == .released }
 
+    /// Whether tasks may have to wait for it. ``FolderRule`` decides.
+    var mayHoldTask: Bool { isHeld || hasWrites && !isReleased }
+
     mutating func stop() { serviceID = ServiceID(value: 0) }
     mutating func release() { (serviceID, use, isHeld) = (ServiceID(value: 0), .refused, false) }
 }
@@ -42,7 +45,7 @@ extension ClusterTables {
 
     /// Carries out `--new-volumes` for a service whose next task may be placed only after the deployment has ended.
     func releaseUnreachableFolders(of service: Service) -> [Change] {
-        let held = storedVolumes { $0.service == service.spec.name && $0.folder?.isHeld == true }
+        let held = storedVolumes { $0.service == service.spec.name && $0.folder?.mayHoldTask == true }
         return held.compactMap { record in
             let node = record.binding.node
             guard isRuledOut(node, by: service.spec.task.placement), awaitedFolder(around: record.name) == nil,
@@ -62,14 +65,14 @@ extension ClusterTables {
         let removed = known.filter { nodes[$0.binding.node] == nil && $0.hostname == hostname }.map(\.binding.node)
         let homes = Set(removed + nodes.sorted.filter { $0.hostname == hostname }.map(\.id)).sorted()
         var released: [StoredVolume] = []
-        for task in tasks(of: service.id)
-        where task.isSchedulable && task.status.cause == .folderUnavailable && task.status.causeSubject == hostname {
+        for task in tasks(of: service.id) where waitsForFolders(task, on: hostname, homes) {
+            let isSticky = homes.compactMap { nodes[$0] }.contains { sticksOnlyToFolders(task, on: $0) }
             for need in PathNeed.all(of: task.spec.container, in: service.spec) {
                 // A task that waits for another service's folder gets a record of its own, so that service stays tied.
                 for node in homes {
                     let id = VolumeID(using: &random)
                     var record = need.record(of: task, on: node, among: released + known, self, id: id)
-                    guard need.isRecorded || known.contains(where: { $0.name == record.name }),
+                    guard need.isRecorded || isSticky || known.contains(where: { $0.name == record.name }),
                         !released.contains(record)
                     else { continue }
                     var folder = record.folder ?? BoundFolder()
@@ -80,6 +83,13 @@ extension ClusterTables {
             }
         }
         return released.map(storing)
+    }
+
+    private func waitsForFolders(_ task: ClusterTask, on hostname: String, _ homes: [NodeID]) -> Bool {
+        guard task.isSchedulable else { return homes.contains { $0 == task.nodeID } && staysOnLostNode(task) }
+        guard task.status.causeSubject == hostname else { return false }
+        // Its volumes can move once its folders no longer hold it.
+        return task.status.cause == .folderUnavailable || task.status.cause == .volumeNodeUnavailable
     }
 
     /// A service's recent losses, apart from the folders that do not hold a task, such as those of logs.

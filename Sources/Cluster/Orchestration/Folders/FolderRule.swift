@@ -31,6 +31,8 @@ struct FolderRule {
     private var standing: Set<VolumeID> = []
     /// The records whose files the task must see.
     private var ties: [StoredVolume] = []
+    /// The tie to the task's own data, which no other folder of the same path replaces unless it is an equal copy.
+    private var ownData: StoredVolume?
     /// A fitting node that has the path, or may have it.
     private var holder: NodeID?
 
@@ -95,9 +97,15 @@ struct FolderRule {
         let isHeir = need.isProtected && spec.mode == .replicated(1) && !same.contains(where: isOwn)
         ties = present.filter { record in
             guard let folder = record.folder else { return false }
-            if isOwn(record) { return need.isHeld(folder, by: spec) }
+            if isOwn(record) { return need.isHeld(folder, by: spec) || holdsByWrites(record) }
+            if holdsByWrites(record) { return true }
             let isInReach = record.service == spec.name || fits(record) || tables.nodes[record.binding.node] == nil
             return folder.isHeld && isInReach && (folder.isCreated || isHeir && !isLive(record))
+        }
+        let isSticky = need.isProtected && spec.isSticky && tables.services[task.serviceID]?.sticksToVolumes == false
+        ownData = ties.first { record in
+            guard spec.mode == .replicated(1), isOwn(record), record.folder?.use == .started else { return false }
+            return isSticky || holdsByWrites(record)
         }
         // The empty folder of a failed attempt or of a removed stack does not count.
         let abandoned = same.filter { $0.folder?.isCreated == true && !standing.contains($0.id) }.map(\.binding.node)
@@ -108,6 +116,29 @@ struct FolderRule {
                 || state.content != .missing && !(state.content == .empty && abandoned.contains(node))
         }
         holder = holders.first { state(on: $0).content != .unknown } ?? holders.first
+    }
+
+    /// Whether the service's only task has written to the folder, or has used one that another service writes to.
+    private func holdsByWrites(_ record: StoredVolume) -> Bool {
+        guard spec.mode == .replicated(1), spec.standbyInterval == nil, !isMutant("WRITES_IGNORED") else {
+            return false
+        }
+        let node = record.binding.node
+        let slot = TaskSlot(of: task)
+        let isVacant = [.empty, .missing].contains(state(of: record).content) && !lacksDisk(on: node)
+        let hasWrites = record.folder?.hasWrites == true
+        guard isOwn(record) else {
+            return hasWrites && !isVacant && isLive(record) && tables.lastContainer(in: slot)?.nodeID == node
+        }
+        guard need.isHeldByWrites else { return false }
+        let former = tables.tasks(in: slot).filter { $0.nodeID == node }
+        // The ledger may not have stored a report yet.
+        if hasWrites || former.contains(where: { $0.hasWritten(to: record, tables) }), !isVacant { return true }
+        // A task may first write when a drain stops it.
+        guard let home = tables.nodes[node], home.spec.availability == .drain, home.status.state == .ready,
+            spec.update.order != .startFirst
+        else { return false }
+        return former.contains { $0.status.state == .running && tables.transfer(leading: task) == nil }
     }
 
     /// - Parameter sharesDisk: whether the node shows the files of another folder that was created for the task.
@@ -159,7 +190,7 @@ struct FolderRule {
 
     /// Whether only `x-sticky` holds the task, and its volumes decide among the nodes that have the folder.
     private var followsVolumes: Bool {
-        tables.services[task.serviceID]?.sticksToVolumes == true
+        tables.services[task.serviceID]?.sticksToVolumes == true && ownData == nil
             && !task.spec.container.hasDatabaseFiles(at: need.target) && !ties.contains { $0.folder?.isCreated == true }
     }
 
@@ -206,6 +237,8 @@ struct FolderRule {
         state(on: node).content == .filled && ties.contains { $0.folder?.isCreated == true }
     }
 
+    var isReleased: Bool { !released.isEmpty }
+
     func wasUsed(on node: NodeID) -> Bool { ties.contains { $0.binding.node == node } }
 
     /// The record to store when the task is assigned to the node; nil if there is none, or it stays as it is.
@@ -239,6 +272,9 @@ struct FolderRule {
         let origins = sources + relatives.filter { $0.binding.node == node }
         folder.isCreated = creates || origins.contains { $0.folder?.isCreated == true }
         folder.isHeld = need.isHeld(folder, by: spec)
+        if state.content == .filled, state.localID != 0 || state.isFile, ownData?.folder?.hasWrites == true {
+            folder.hasWrites = true
+        }
         if state.content != .unknown { folder.mountDepth = state.mountDepth }
         guard folder != former.folder else { return nil }
         var record = former
@@ -300,31 +336,51 @@ struct FolderRule {
     /// The folder that tasks have used last, if the node has other files at that path, on a disk of its own.
     private func original(ofCopyOn node: NodeID) -> StoredVolume? {
         let (own, used) = (state(on: node), ties.filter { $0.folder?.use == .started })
+        if ownData != nil, isInUse(on: node) { return nil }
         guard own.content == .filled, own.localID != 0,
-            let last = used.max(by: { ($0.folder?.movedAt ?? .zero) < ($1.folder?.movedAt ?? .zero) }),
+            let last = ownData ?? used.max(by: { ($0.folder?.movedAt ?? .zero) < ($1.folder?.movedAt ?? .zero) }),
             let folder = last.folder, last.binding.node != node, folder.movedAt != .zero || !isInUse(on: node),
             own.localID != folder.localID, own.localID != state(of: last).localID
         else { return nil }
         // A rollback leads from a new start back to the released files, which are no copy.
         if hasLeft(node), !fits(last), folder.movedAt == .zero { return nil }
         // Any other folder may differ between nodes on purpose, unless its task has had to wait for it.
-        let isData = folder.isCreated || task.spec.container.hasDatabaseFiles(at: need.target)
+        let isData = folder.isCreated || folder.hasWrites || ownData != nil || isOfDatabase
         return isData || task.status.cause == .folderUnavailable ? last : nil
     }
 
+    private var isOfDatabase: Bool { task.spec.container.hasDatabaseFiles(at: need.target) }
+
     private func isInUse(on node: NodeID) -> Bool {
-        wasUsed(on: node) || same.contains { $0.binding.node == node && $0.service == spec.name && isLive($0) }
+        let local = same.filter { $0.binding.node == node && isLive($0) }
+        guard let data = ownData?.folder else { return wasUsed(on: node) || local.contains { $0.service == spec.name } }
+        // Another service's folder counts only if that service has followed a copy, and may have written to it since.
+        return local.contains { record in
+            guard let folder = record.folder, folder.use != .refused else { return false }
+            return isOwn(record) || folder.mayHoldTask && folder.movedAt > max(data.since, data.movedAt)
+        }
     }
 
-    /// Whether a drain has yet to stop the slot's task, which may write until then.
+    /// Whether a drain has yet to stop the slot's task, or another that may write to the folder until then.
     private func isBeingLeft(_ original: StoredVolume) -> Bool {
         let home = original.binding.node
-        return tables.nodes[home]?.spec.availability == .drain && state(of: original).content == .filled
-            && tables.tasks(in: TaskSlot(of: task)).contains { $0.nodeID == home && $0.status.state == .running }
+        guard tables.nodes[home]?.spec.availability == .drain, [.filled, .empty].contains(state(of: original).content)
+        else { return false }
+        return tables.tasks(on: home).contains { other in
+            guard other.status.state == .running else { return false }
+            return TaskSlot(of: other) == TaskSlot(of: task)
+                || other.spec.container.mounts.contains { !$0.readOnly && $0.boundPath?.plainPath == original.name }
+        }
     }
 
     /// A copy takes the task if it equals its original. Without an original, it must be finished and not outdated.
     private func verdict(onFilesOf node: NodeID) -> Verdict {
+        // A single file has no inventory. Its copy has the same size and time.
+        if state(on: node).isFile, let data = ownData, !isInUse(on: node), data.binding.node != node {
+            if state(of: data).content == .unknown || isBeingLeft(data) { return self.wait(for: data) }
+            if state(on: node).isSame(as: state(of: data)) { return .use }
+            return self.wait(for: data, .copy(on: tables.nodes[node]?.hostname ?? "", .different))
+        }
         guard let record = original(ofCopyOn: node), let folder = record.folder else { return .use }
         if isBeingLeft(record) { return self.wait(for: record) }
         func wait(_ fault: FolderWait.CopyFault) -> Verdict {
@@ -344,7 +400,9 @@ struct FolderRule {
         if isInUse(on: node) { return .use }
         if copy.isChanging { return wait(.changing) }
         // The operator may keep a folder of their own mirrored, as with DRBD, so that the task fails over unasked.
-        let isMirror = !folder.isCreated && (copy.writtenAt > folder.since || !fits(record))
+        // A checkout looks the same, so only a database's files count as a mirror of written ones.
+        let isMirror =
+            !folder.isCreated && (ownData == nil || isOfDatabase) && (copy.writtenAt > folder.since || !fits(record))
         let isRemoved = tables.nodes[record.binding.node] == nil
         let hasRejoined = isRemoved && record.hostname == tables.nodes[node]?.hostname
         if isMirror || hasRejoined, copy.changedAt < task.meta.createdAt { return .use }

@@ -21,6 +21,8 @@ struct PathNeed {
     var isWritten = false
     /// Whether the folder holds its task even if the cluster has not created it.
     var isProtected = false
+    /// Whether the folder holds its task once a node has reported a write to it.
+    var isHeldByWrites: Bool = false
     /// Whether each slot has a record. Otherwise each node has one, with the slot 0.
     var isOfSlot = false
     var expectsFile = false
@@ -78,6 +80,10 @@ extension PathNeed {
         // A standby copy must take over whatever else the service binds.
         let isValued = container.hasDatabaseFiles(at: target) || spec.isSticky && spec.standbyInterval == nil
         isProtected = isWritten && isValued && spec.staysWithFolders
+        // A path with a node's name is meant to differ between nodes.
+        isHeldByWrites =
+            isWritten && replicas <= 1 && spec.staysWithFolders && spec.standbyInterval == nil
+            && !path.contains(".Node.")
         isOfSlot = replicas <= 1 || isValued || path.contains(".Task.Slot")
     }
 }
@@ -94,6 +100,15 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
+    /// Whether its node has reported a write to the record's folder.
+    func hasWritten(to record: StoredVolume, _ tables: ClusterTables) -> Bool {
+        guard let node = nodeID, node == record.binding.node, status.writtenBinds.contains(record.binding.target) else {
+            return false
+        }
+        let source = spec.container.mounts.first { $0.target.plainPath == record.binding.target }?.boundPath
+        return source.map { PathNeed(source: $0.plainPath).path(for: self, on: node, tables) } == record.name
+    }
+
     /// Whether its node has ended the task before its program ran.
     var hasEndedUnstarted: Bool {
         switch status.state {

@@ -66,7 +66,9 @@ extension SchedulingRound {
             return true
         }
         folders.plans[task.id] = plan
-        let isRanked = service.spec.mode == .replicated(1) || task.isOfJob || plan.creates
+        let isRanked =
+            service.spec.mode == .replicated(1) || task.isOfJob || plan.creates
+            || service.spec.isSticky && plan.rules.contains(where: \.isReleased)
         if !isRanked, plan.allowed.count == loads.count { return false }
         folders.allowed = Set(plan.allowed.keys)
         placeAlone(task) { node in

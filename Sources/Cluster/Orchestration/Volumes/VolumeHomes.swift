@@ -43,6 +43,7 @@ extension ClusterTables {
                 let names = task.spec.container.mounts.compactMap(\.folderName)
                 if hasVolumes, names.isEmpty || last?.mounts(anyOf: names) != false { return home.id }
                 if let place = placeOfVolumes(of: task, among: users ?? VolumeUsers(self)) { return place }
+                if mayLeaveFolders(task, on: home) { return nil }
                 // Another service may have been the last to use them. Their names suffice if no other slot has these.
                 let isAlone = spec.mode == .replicated(1) || names.allSatisfy { $0.contains(".Task.Slot") }
                 if isAlone, let place = placeOfVolumes(of: task, among: nil) { return place }
@@ -85,15 +86,12 @@ extension ClusterTables {
         }
         guard let obstacle else { return nil }
         if coming != nil { return ("its volumes are moving to node \(home.hostname), which \(obstacle)", nil) }
-        var text = "its volumes are on node \(home.hostname), which \(obstacle)"
-        if home.status.state == .ready {
-            let folders = heldFolders(of: task, on: home.id).joined(separator: " and ")
-            text +=
-                folders.isEmpty
-                ? "; \(Remedy.moveVolume) takes them to another node"
-                : "; copy \(folders) to another node with `rsync -a --delete`, and then \(Remedy.moveVolume) takes "
-                    + "them there"
+        if sticksOnlyToFolders(task, on: home) {
+            let text = "its folders are on node \(home.hostname), which \(obstacle); \(wayOn(for: task, from: home))"
+            return (text, Cause(TaskCause.folderUnavailable, subject: home.hostname))
         }
+        var text = "its volumes are on node \(home.hostname), which \(obstacle)"
+        if home.status.state == .ready { text += "; \(wayOn(for: task, from: home))" }
         if home.status.state != .ready, services[task.serviceID]?.volumeBindings.isEmpty == false {
             text += "; \(Remedy.useVolume(task.serviceName)) lists the data that it can continue with"
         }
@@ -105,15 +103,6 @@ extension ClusterTables {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
         }
         return (text, Cause(TaskCause.volumeNodeUnavailable, subject: home.hostname))
-    }
-
-    /// The paths of the node's folders without which the task starts on no other node; sorted.
-    private func heldFolders(of task: ClusterTask, on node: NodeID) -> [String] {
-        guard let spec = services[task.serviceID]?.spec, spec.staysWithFolders else { return [] }
-        let paths = PathNeed.all(of: task.spec.container, in: spec).map { $0.path(for: task, on: node, self) }
-        if paths.isEmpty { return [] }
-        let held = storedVolumes { $0.folder?.isHeld == true && $0.binding.node == node && paths.contains($0.name) }
-        return Set(held.map(\.name)).sorted()
     }
 
     /// The node on which another service's task is about to create a volume that this task also mounts. They share it

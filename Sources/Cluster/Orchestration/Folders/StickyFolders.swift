@@ -1,0 +1,65 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// How a task leaves the node that `x-sticky` or its volumes tie it to, if it also has binds.
+extension ClusterTables {
+    /// Whether the task is sticky and has binds, but no volume that could move.
+    public func sticksOnlyToFolders(_ task: ClusterTask, on home: Node) -> Bool {
+        guard let spec = services[task.serviceID]?.spec, spec.isSticky else { return false }
+        return !PathNeed.all(of: task.spec.container, in: spec).isEmpty && hasNoVolumes(task, on: home)
+    }
+
+    private func hasNoVolumes(_ task: ClusterTask, on home: Node) -> Bool {
+        home.description?.volumes != nil && volumeNames(of: task, on: home).isEmpty
+            && services[task.serviceID]?.volumeBindings.contains { $0.slot == task.slot } == false
+    }
+
+    /// Whether ``FolderRule`` places a sticky task instead of its home: after `volume release`, or in a drain.
+    func mayLeaveFolders(_ task: ClusterTask, on home: Node) -> Bool {
+        guard sticksOnlyToFolders(task, on: home) else { return false }
+        if home.spec.availability == .drain, home.status.state == .ready, followsCopies(task) { return true }
+        let start = lastContainer(in: TaskSlot(of: task))?.meta.createdAt ?? .zero
+        let releases = storedVolumes {
+            $0.service == task.serviceName && $0.binding.node == home.id && $0.folder?.isReleased == true
+        }
+        return releases.contains { [0, task.slot].contains($0.binding.slot) && $0.meta.updatedAt >= start }
+    }
+
+    /// Whether each path that the task may write to is compared with its copy. Replicas are not, because each may
+    /// have data of its own at the same path.
+    func followsCopies(_ task: ClusterTask) -> Bool {
+        guard let spec = services[task.serviceID]?.spec else { return false }
+        let readOnly = task.spec.container.mounts.filter(\.readOnly).map(\.target.plainPath)
+        return PathNeed.all(of: task.spec.container, in: spec).allSatisfy {
+            readOnly.contains($0.target) || $0.isProtected && spec.mode == .replicated(1)
+        }
+    }
+
+    /// The commands that take a task from its home to another node.
+    func wayOn(for task: ClusterTask, from home: Node) -> String {
+        guard let spec = services[task.serviceID]?.spec else { return "" }
+        let release = Remedy.releaseFolder(spec.name, home.hostname)
+        let needs = PathNeed.all(of: task.spec.container, in: spec)
+        func path(_ need: PathNeed) -> String { need.path(for: task, on: home.id, self) }
+        func copy(_ paths: [String]) -> String {
+            "copy \(Set(paths).sorted().joined(separator: " and ")) to another node with `rsync -a --delete`"
+        }
+        if spec.isSticky, hasNoVolumes(task, on: home) {
+            if needs.isEmpty { return "with the label \(SlotHomes.label)=false it starts elsewhere" }
+            guard home.status.state == .ready else { return "\(release) starts it on the files of another node" }
+            let written = needs.filter(\.isWritten)
+            return "\(copy((written.isEmpty ? needs : written).map(path))), and then \(release) starts it there"
+        }
+        let records = needs.isEmpty ? [] : storedVolumes { $0.binding.node == home.id && $0.folder != nil }
+        let held = needs.filter { need in
+            records.contains { record in
+                guard let folder = record.folder, record.name == path(need), spec.staysWithFolders else { return false }
+                return folder.isHeld || folder.mayHoldTask && need.isHeldByWrites
+            }
+        }
+        if held.isEmpty { return "\(Remedy.moveVolume) takes them to another node" }
+        return "\(copy(held.map(path))), or give up these files with \(release), and then \(Remedy.moveVolume) takes "
+            + "the volumes there"
+    }
+}
