@@ -105,6 +105,7 @@ extension Simulation {
 
     /// - Returns: the changes to propose, and the coverage case they count as.
     private func operation(_ tables: ClusterTables) -> ([Change], Interest?) {
+        checkCheckouts(tables)
         if options.networkPercent > 0, chance.percent(options.networkPercent) { return (networkChange(tables), nil) }
         let services = tables.services.sorted.filter { !$0.isCommand }
         if services.count < options.services, chance.percent(60) {

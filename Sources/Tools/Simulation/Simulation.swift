@@ -36,6 +36,7 @@ public final class Simulation {
     var members = MemberChecker()
     var withdrawalChecker = WithdrawalChecker()
     var dataChecker = DataChecker()
+    var checkouts: CheckoutChecker = CheckoutChecker()
     var sickness = SicknessChecker()
     var replicas = ReplicaChecker()
     var instants = InstantChecker()

@@ -41,7 +41,8 @@ public enum Interest: Int, CaseIterable, Sendable {
     case slotsChecked, nodeLost, nodeDrained, drainedTaskRelieved, servingTaskRelieved, nodeRemoved,
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
-        volumeFoundAgain, folderFoundAgain, deafVersionStopped, stoppedFirstForRoom, sidecarStarted
+        volumeFoundAgain, folderFoundAgain, writtenFolderKept, deafVersionStopped, stoppedFirstForRoom,
+        sidecarStarted
     case backupAwaited, drillPassedOver, leaderDiedInRecovery
     case lateFailureTakenBack, probationOutlivedOutage, leaderDiedInProbation
     case jobTimedOut, relievedBeforeShutdown

@@ -425,6 +425,7 @@ extension SimulatedAgent {
         let time = world.now
         let isBad = image == "bad" || records[id].map { world.deployers.conversions.start($0.task, now: time) } == false
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }
+        reportWrites(of: id)
         guard isBad || image == Simulation.jobImage || isUnlucky else { return }
         // The container exits whether or not the daemon is running.
         var lifetime = world.chance.pick(50...1_500) * 1000
