@@ -191,7 +191,7 @@ extension ClusterVolumeRoute {
         switch self {
         case .list, .slots: .view(.filtered)
         case .folders: .deploy(.filtered)
-        case .drain, .move, .cancel, .use, .release: .admin
+        case .drain, .stops, .move, .cancel, .use, .release: .admin
         }
     }
 }

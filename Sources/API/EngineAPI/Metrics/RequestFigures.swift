@@ -124,6 +124,6 @@ final class RequestFigures: Sendable {
         "resume", "revisions", "slots", "folders", "source", "sync", "ticket", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit", "draft",
-        "state", "outdated", "files", "read", "origins", "neighbors",
+        "state", "outdated", "files", "read", "origins", "neighbors", "stops",
     ]
 }

@@ -2,29 +2,48 @@ import ClusterModel
 package import DockerSchema
 package import SwarmClient
 
-/// Warns about services that a drain interrupts, because all their tasks stop on the node before the replacements
-/// start.
+/// Names the services that a drain stops or interrupts.
 package enum DrainNotice {
     /// Prints the warnings, if any. Must be called before the nodes are drained.
-    static func show(of nodes: [String], _ engine: EngineClient) async {
+    ///
+    /// - Parameter asks: whether a user at a terminal must confirm that services stop.
+    static func show(of nodes: [String], asks: Bool, _ engine: EngineClient) async throws {
+        var stops: [Docker.DrainStop] = []
         do {
-            for node in nodes { if let notice = try await ownText(of: node, engine) { Console.error(notice) } }
+            stops = try await self.stops(of: nodes, engine)
+            for node in nodes { if let notice = try await ownText(of: node, stops, engine) { Console.error(notice) } }
             for line in try await MajorityNotice.lines(draining: nodes, engine) { Console.error(line) }
         } catch {
             // Not fatal: the node may need draining because the cluster barely responds.
             Console.error("cannot tell which services the drain interrupts: \(error)")
         }
+        if asks, !stops.isEmpty, LocalTerminal.isInput, try !Console.confirms("Drain anyway? [y/N] ") {
+            throw CommandFailure("nothing was changed")
+        }
+    }
+
+    private static func stops(of nodes: [String], _ engine: EngineClient) async throws -> [Docker.DrainStop] {
+        var names: [String] = []
+        for node in nodes { names.append(try await engine.nodeName(node)) }
+        do {
+            return try await engine.get(["swarm", "volumes", "stops"], [("nodes", names.joined(separator: ","))])
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            // A daemon of 0.9.0 cannot tell.
+            return []
+        }
     }
 
     /// Returns the warning; nil if no service is affected. Must be called before the node is drained.
     package static func text(of node: String, _ engine: EngineClient) async throws -> String? {
-        let own = try await ownText(of: node, engine)
+        let own = try await ownText(of: node, try await stops(of: [node], engine), engine)
         let lines = (own.map { [$0] } ?? []) + (try await MajorityNotice.lines(draining: [node], engine))
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
     /// The part of the warning that does not depend on other nodes.
-    private static func ownText(of node: String, _ engine: EngineClient) async throws -> String? {
+    private static func ownText(of node: String, _ stops: [Docker.DrainStop], _ engine: EngineClient) async throws
+        -> String?
+    {
         let name = try await engine.nodeName(node)
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
@@ -43,7 +62,8 @@ package enum DrainNotice {
         {
             dismissed = Set((list.Advice ?? []).filter(\.Dismissed).map(\.ID))
         }
-        return text(tasks, services, try await engine.servicesWithVolumes(), moves: moves, dismissed: dismissed)
+        return text(
+            tasks, services, try await engine.servicesWithVolumes(), moves: moves, stops: stops, dismissed: dismissed)
     }
 
     /// - Parameters:
@@ -51,25 +71,33 @@ package enum DrainNotice {
     ///   - dismissed: IDs of advice.
     package static func text(
         _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = [],
-        moves: [Docker.DrainMove] = [], dismissed: Set<String> = []
+        moves: [Docker.DrainMove] = [], stops: [Docker.DrainStop] = [], dismissed: Set<String> = []
     ) -> String? {
         let running = tasks.filter { $0.Status.State == "running" }.compactMap(\.ServiceID)
         let counts = Dictionary(running.map { ($0, UInt64(1)) }, uniquingKeysWith: +)
+        var lines: [String] = stops.compactMap { stop in
+            let own = services.filter { $0.ID == stop.ServiceID && tasks.map(\.ServiceID).contains($0.ID) }
+            return own.isEmpty ? nil : "\(names(own)) stops: \(stop.Reason)"
+        }.sorted()
+        let services = services.filter { !stops.map(\.ServiceID).contains($0.ID) }
+        let moves = moves.filter { !stops.map(\.ServiceID).contains($0.ServiceID) }
         let moving = Set(moves.map(\.ServiceID))
         let replicated = services.filter {
             counts[$0.ID] != nil && $0.Spec.Mode?.Replicated != nil && !moving.contains($0.ID)
         }
-        func isStaying(_ service: Docker.Service) -> Bool { service.volumeTie(keepers) == .firm }
+        func isStaying(_ service: Docker.Service) -> Bool {
+            service.volumeTie(keepers) == .firm && (keepers.contains(service.ID) || !service.hasOnlyBinds)
+        }
         let staying = replicated.filter(isStaying)
         let bound = services.filter {
-            counts[$0.ID] != nil && $0.mayStayWithFolder && !staying.map(\.ID).contains($0.ID)
+            guard let count = counts[$0.ID], count < $0.Spec.Mode?.Replicated?.Replicas ?? 1 else { return false }
+            return $0.mayStayWithFolder && !staying.map(\.ID).contains($0.ID)
         }
         let interrupted = replicated.filter { service in
             let wanted = service.Spec.Mode?.Replicated?.Replicas ?? 1
             return counts[service.ID, default: 0] >= wanted && service.Spec.UpdateConfig?.Order != "start-first"
-                && !isStaying(service) && !service.mayStayWithFolder
+                && !isStaying(service)
         }
-        var lines: [String] = []
         if !interrupted.isEmpty {
             // Two tasks at once can destroy the files on a share.
             let writers = interrupted.filter { service in
@@ -132,8 +160,16 @@ extension Docker.Service {
         }
     }
 
-    /// The sources of the writable binds, except for those of databases, which wait for an equal copy.
+    fileprivate var hasOnlyBinds: Bool {
+        let types = (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).map(\.mountType)
+        return types.contains("bind") && !types.contains("volume")
+    }
+
+    private var isSticky: Bool { Spec.Labels?[SlotHomes.label] == "true" }
+
+    /// The sources of the writable binds of several replicas, except for those of databases, which wait for an equal copy.
     fileprivate var unheldFolders: [String] {
+        guard Spec.Mode?.Replicated?.Replicas ?? 1 > 1, !isSticky else { return [] }
         let written = dataBinds.filter {
             $0.ReadOnly != true && $0.Source?.contains(".Node.") != true
                 && !ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: ($0.Target ?? "").plainPath)
@@ -145,7 +181,8 @@ extension Docker.Service {
         let marked = (Spec.Labels?[ServiceSpec.createdBindsLabel] ?? "").split(separator: ":").map(String.init)
         return dataBinds.contains { bind in
             let target = (bind.Target ?? "").plainPath
-            return marked.contains(target) || ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: target)
+            return isSticky && bind.ReadOnly != true || marked.contains(target)
+                || ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: target)
         }
     }
 }

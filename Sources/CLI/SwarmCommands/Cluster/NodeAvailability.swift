@@ -14,9 +14,10 @@ struct NodeDrain: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of nodes, or self") var nodes: [String]
+    @Flag(name: .shortAndLong, help: "Do not ask before stopping services that have nowhere to go") var yes = false
 
     func run(_ engine: EngineClient) async throws {
-        await DrainNotice.show(of: nodes, engine)
+        try await DrainNotice.show(of: nodes, asks: !yes, engine)
         for node in nodes {
             try await engine.changeNode(node) { $0.Availability = "drain" }
             Console.line(node)

@@ -156,9 +156,10 @@ struct NodeUpdate: EngineCommand {
     @Option(name: .customLong("label-add"), help: "Add or change a node label: KEY=VALUE; repeatable") var added:
         [String] = []
     @Option(name: .customLong("label-rm"), help: "Remove a node label: KEY; repeatable") var removed: [String] = []
+    @Flag(name: .shortAndLong, help: "Do not ask before a drain stops services that have nowhere to go") var yes = false
 
     func run(_ engine: EngineClient) async throws {
-        if availability == "drain" { await DrainNotice.show(of: [node], engine) }
+        if availability?.lowercased() == "drain" { try await DrainNotice.show(of: [node], asks: !yes, engine) }
         try await engine.changeNode(node) { spec in
             spec.Availability = availability ?? spec.Availability
             spec.Role = role ?? spec.Role

@@ -87,7 +87,7 @@ import Testing
         "POST /swarm/restore/kit", "GET /swarm/restore/kit",
         "POST /swarm/unlock", "POST /swarm/recover", "POST /swarm/backup", "POST /swarm/restore", "GET /swarm/tokens",
         "GET /swarm/reboot", "PUT /swarm/outdated",
-        "GET /swarm/network/check", "GET /swarm/volumes/drain", "POST /swarm/volumes/move",
+        "GET /swarm/network/check", "GET /swarm/volumes/drain", "GET /swarm/volumes/stops", "POST /swarm/volumes/move",
         "POST /swarm/volumes/cancel",
         "GET /stacks/shop/restore", "POST /stacks/shop/restore", "DELETE /stacks/shop/restore",
         "POST /swarm/repositories/password",

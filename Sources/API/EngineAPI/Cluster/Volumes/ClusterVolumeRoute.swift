@@ -11,12 +11,13 @@ import Recovering
 
 /// The volumes of all nodes, and their moves. An extension of Docker's API.
 enum ClusterVolumeRoute: SubjectRoute {
-    case list, drain, move, cancel, slots, use, folders, release
+    case list, drain, stops, move, cancel, slots, use, folders, release
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
         case (.get, ["volumes"]): self = .list
         case (.get, ["volumes", "drain"]): self = .drain
+        case (.get, ["volumes", "stops"]): self = .stops
         case (.post, ["volumes", "move"]): self = .move
         case (.post, ["volumes", "cancel"]): self = .cancel
         case (.get, ["volumes", "slots"]): self = .slots
@@ -31,6 +32,7 @@ enum ClusterVolumeRoute: SubjectRoute {
         switch self {
         case .list: try await api.clusterVolumeList(exchange.query)
         case .drain: try await api.drainMoves(exchange.query)
+        case .stops: try await api.drainStops(exchange.query)
         case .move: try await api.volumeMove(exchange.query)
         case .slots: try await api.slotVolumeList(exchange.query)
         case .folders: try await api.stackFolders(exchange.query)

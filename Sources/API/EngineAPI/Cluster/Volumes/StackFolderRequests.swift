@@ -25,6 +25,26 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
+    /// Lists the services that a drain of the nodes would stop.
+    func drainStops(_ query: Query) async throws -> Response {
+        let tables = try await managerTables()
+        let drained = try query.required("nodes").split(separator: ",").map {
+            try Lookup.node(String($0), in: tables).id
+        }
+        let forecast = DrainForecast(of: Set(drained), tables, now: cluster.now())
+        let questions = forecast.questions
+        let nodes = tables.nodes.sorted.filter { questions[$0.id] != nil }
+        let results = await ask(nodes, within: EngineLimits.volumeSurveyTimeout) { port, node, timeout in
+            try await port.states(of: questions[node.id]?.sorted() ?? [], on: node, timeout: timeout)
+        }
+        var answers: [NodeID: [String: PathState]] = [:]
+        for case (let node, .success(let states)) in results {
+            answers[node.id] = Dictionary(states.map { ($0.path, $0) }) { $1 }
+        }
+        let stops = forecast.stops(given: answers)
+        return try Reply.json(stops.map { Docker.DrainStop(ServiceID: $0.service.description, Reason: $0.reason) })
+    }
+
     /// Tells a deployment where a stack has kept data, and which nodes have the given paths.
     func stackFolders(_ query: Query) async throws -> Response {
         let stack = try query.required("stack")

@@ -1,0 +1,102 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Finds the services that a drain would stop, because all their tasks are on the drained nodes and none can leave.
+public struct DrainForecast {
+    private struct Departure {
+        let service: Service
+        /// Without a node, like its successor.
+        var task: ClusterTask
+        let home: Node
+        /// The remaining nodes that have room for the task.
+        var open: [NodeID]
+        var movesVolumes: Bool = false
+        var rules: [FolderRule] = []
+        /// Set if the task stops whatever the nodes answer.
+        var reason: String?
+    }
+
+    private let tables: ClusterTables
+    private var departures: [Departure] = []
+
+    public init(of drained: Set<NodeID>, _ tables: ClusterTables, now: Timestamp) {
+        self.tables = tables
+        let leaving = drained.sorted().flatMap { tables.tasks(on: $0) }.filter {
+            $0.isActive && $0.slot > 0 && !$0.isOfJob && !$0.status.state.isTerminal
+        }
+        let others = tables.nodes.sorted.filter { $0.isAvailable && !drained.contains($0.id) }.map(\.id)
+        let round = SchedulingRound(tables, LoadTable(of: Set(others), tables), for: leaving, now: now)
+        let records = tables.storedVolumes { $0.folder != nil }
+        for (id, tasks) in Dictionary(grouping: leaving, by: \.serviceID).sorted(by: { $0.key < $1.key }) {
+            guard let service = tables.services[id], let task = tasks.min(by: { $0.slot < $1.slot }),
+                let home = task.nodeID.flatMap({ tables.nodes[$0] }),
+                tables.activeTasks(of: id).allSatisfy({ $0.nodeID.map(drained.contains) ?? true })
+            else { continue }
+            var departure = Departure(service: service, task: task, home: home, open: [])
+            departure.task.nodeID = nil
+            departure.movesVolumes = tables.takesVolumesAlong(task)
+            let demand = Demand(tables.withoutOpenPorts(tables.withCurrentPlacement(task)))
+            // Services that must run together move together.
+            departure.open = others.filter { node in
+                round.obstacles(to: demand, of: id, on: node)?.keys.allSatisfy { $0 == .affinity } ?? true
+            }
+            if departure.open.isEmpty {
+                let refusal = others.isEmpty ? nil : round.explanation(of: demand, of: id)?.description
+                departure.reason = refusal ?? "no other node takes tasks"
+            } else if tables.sticksOnlyToFolders(task, on: home) {
+                if !tables.followsCopies(task) { departure.reason = staying(task, on: home, with: "folders") }
+            } else if tables.hasVolumes(task), !departure.movesVolumes {
+                departure.reason = staying(task, on: home, with: "volumes")
+            }
+            if departure.reason == nil {
+                let fitting = (departure.open + [home.id]).sorted()
+                departure.rules = PathNeed.all(of: task.spec.container, in: service.spec).map {
+                    FolderRule(
+                        $0, of: departure.task, service.spec, fitting: fitting, records: records, tables, now: now)
+                }
+            }
+            departures.append(departure)
+        }
+    }
+
+    private func staying(_ task: ClusterTask, on home: Node, with data: String) -> String {
+        "its \(data) stay on \(home.hostname); after the drain, \(tables.wayOn(for: task, from: home))"
+    }
+
+    /// The paths to ask each node about.
+    public var questions: [NodeID: Set<String>] {
+        var questions: [NodeID: Set<String>] = [:]
+        for (node, path) in departures.flatMap(\.rules).flatMap(\.questions) {
+            questions[node, default: []].insert(path)
+        }
+        return questions
+    }
+
+    /// - Parameter answers: by node and path.
+    public func stops(given answers: [NodeID: [String: PathState]]) -> [(service: ServiceID, reason: String)] {
+        departures.compactMap { departure in
+            (departure.reason ?? reasonOfPaths(departure, answers)).map { (departure.service.id, $0) }
+        }
+    }
+
+    /// Copies are not compared here, because that reads whole folders.
+    private func reasonOfPaths(_ departure: Departure, _ answers: PathSurvey.Answers) -> String? {
+        var rules = departure.rules
+        for index in rules.indices { rules[index].take(answers) }
+        let plan = PathPlan(rules, among: departure.open)
+        if plan.allowed.values.contains(where: { !$0.contains(.lack) }) { return nil }
+        if let verdicts = plan.allowed.min(by: { $0.key < $1.key })?.value {
+            let paths = zip(rules, verdicts).filter { $0.1 == .lack }.map { $0.0.path(on: departure.home.id) }
+            return "no other node has \(paths.joined(separator: " and ")); copy that to another node"
+        }
+        let paths = Set(plan.waits.map(\.path)).sorted().joined(separator: " and ")
+        let name = departure.home.hostname
+        if departure.movesVolumes {
+            return staying(departure.task, on: departure.home, with: "folders")
+        }
+        return
+            "its folder \(paths) stays on \(name); after the drain, it goes on where `rsync -a --delete` has made an "
+            + "equal copy, or without the files after \(Remedy.releaseFolder(departure.service.spec.name, name))"
+    }
+}
