@@ -293,6 +293,11 @@ struct TransferPass {
                 since: now, slots: group.slots, isOfDrain: true)
             let related = transfers.filter { $0.overlaps(move) }
             if related.contains(where: { $0.phase.isMoving || $0.phase.isHandedOver }) { continue }
+            // Until the cancellation of a user's move is stored, its copy seems to be in the way of the drain's own.
+            if tables.transfers.contains(where: { $0.overlaps(move) && $0.phase.isMoving && !$0.isOfDrain }) {
+                outcome.lacksTarget = true
+                continue
+            }
             let failed = related.filter { $0.isOfDrain && $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
             let taken = related.filter { $0.phase == .standby }.map(\.target)
             let excluded = nodesBusy(with: move).union(failed + taken)

@@ -84,6 +84,26 @@ import Testing
         #expect(try test.transfer().fault.contains("carries it over"))
     }
 
+    @Test mutating func `A drain takes the volume along after it has outlasted a user's move`() throws {
+        try test.set(2, .drain)
+        let db = try test.deploy {
+            $0.task.container.command = ["postgres"]
+            $0.task.container.mounts[0].target = "/var/lib/postgresql/data"
+        }
+        test.copyLimit = .partial
+        try test.move(from: 0, to: 1)
+        try test.play(for: 1)
+        try test.update(db) {
+            $0.task.container.mounts[0].source = .volume(name: "orders", copiesImageContent: true)
+        }
+        try test.set(0, .drain)
+        try test.play(for: 1)
+        try #require(test.phases == [.copying])
+        test.copyLimit = .final
+        try test.play(for: 5)
+        #expect(test.originals().contains(1))
+    }
+
     @Test mutating func `A successor is stopped although the cancelling leader's clock is behind`() throws {
         let members = try test.deploy("m", [TransferWorld.mount("data-{{.Task.Slot}}")]) { $0.mode = .replicated(2) }
         try test.move("data-1", from: 0, to: 2)
