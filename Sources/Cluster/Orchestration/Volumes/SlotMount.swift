@@ -99,13 +99,14 @@ public struct SlotMount: Sendable {
         }
     }
 
-    /// The volumes and complete copies that have the mount's lineage or name, newest first.
+    /// The volumes and complete copies that have the mount's lineage or name, or have replaced its data; newest first.
     public func candidates(in tables: ClusterTables) -> [VolumeCandidate] {
         let found = tables.nodes.sorted.flatMap { node -> [VolumeCandidate] in
             let names = [name(on: node), binding?.volume ?? ""].filter { !$0.isEmpty }
             return (node.volumes + node.oldCopies).filter { volume in
                 names.contains(volume.name) || names.contains(volume.data?.asideOf ?? "")
                     || binding != nil && volume.data?.identity.lineage == binding?.identity.lineage
+                    || volume.data?.identity.handovers.contains { $0 == binding?.identity.replacementMark } == true
             }.compactMap { VolumeCandidate($0, on: node, tables) }
         }
         // The history of handovers is more reliable than the nodes' times.

@@ -818,6 +818,23 @@ extension VolumeBindingTests {
         world.wait(.seconds(1))
     }
 
+    /// The service or its volume was renamed after the backup, so no name leads to the chosen data.
+    @Test(arguments: [true, false])
+    mutating func `A restored slot waits for an empty volume that was chosen under another name`(isInBackup: Bool)
+        throws
+    {
+        try startRecorded(.database)
+        var chosen = volume(foreign.after(moved.replacementMark), name: "0a1b")
+        chosen.usedBy = "renamed.1"
+        if isInBackup { try report(1, [chosen]) }
+        try restoreCluster()
+        try report([0: volume(moved), 1: chosen])
+        try end()
+        try expect(isInBackup ? .runs(0, moved) : .waits(.volumeMissing))
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        #expect(mount.candidates(in: world.tables).map(\.volume.name) == ["data", "0a1b"])
+    }
+
     enum Backup: CaseIterable { case lacksIt, hasIt, isFromTheWait, lacksTheService }
 
     /// The other history stems from `volume restore` or `volume use` on node 1.

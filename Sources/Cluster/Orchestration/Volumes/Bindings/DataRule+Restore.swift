@@ -74,6 +74,13 @@ extension DataRule {
         guard index != nil else { return nil }
         // A cluster with older nodes marks no bindings, and recognizes only the choice of an empty volume.
         let marks = [present.identity.replacementMark, binding.identity.replacementMark]
+        if let known = binding.restore?.known,
+            let renamed = index?.replacements(markedBy: marks).first(where: { other in
+                other.hasData && !known.contains(other.identity) && !isOfOtherSlot(other, than: present)
+            })
+        {
+            return renamed
+        }
         return namesakes(present.volume.name).first { other in
             let isReplacement =
                 binding.restore.map {

@@ -97,9 +97,11 @@ extension VolumeIndex {
             $0.diverges(from: binding.identity)
                 && ($0.volume.usedBy == "\(service).\(binding.slot)" || !$0.volume.isOf(service: service))
         }.sorted { ($0.node, $0.volume.name) < ($1.node, $1.volume.name) }.map(\.identity)
+        let replaced = replacements(markedBy: [binding.identity.replacementMark]).map(\.identity)
+        let known = left + replaced.filter { !left.contains($0) }
         var marked = binding
         marked.restore = .init(
-            time: time, known: binding.restore?.known ?? Array(left.prefix(OrchestrationLimits.knownHistories)))
+            time: time, known: binding.restore?.known ?? Array(known.prefix(OrchestrationLimits.knownHistories)))
         return marked
     }
 }

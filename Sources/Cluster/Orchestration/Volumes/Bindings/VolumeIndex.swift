@@ -64,4 +64,13 @@ struct VolumeIndex {
             }
         }
     }
+
+    /// The data that began as the empty volume which a user chose in place of other data, under whatever name it has
+    /// now; sorted. Scans all volumes.
+    ///
+    /// - Parameter marks: see ``VolumeIdentity/replacementMark``.
+    func replacements(markedBy marks: [HandoverID]) -> [ReportedVolume] {
+        byLineage.values.joined().filter { $0.identity.handovers.contains(where: marks.contains) }
+            .sorted { ($0.node, $0.volume.name) < ($1.node, $1.volume.name) }
+    }
 }

@@ -65,7 +65,7 @@ public struct VolumeWait: Hashable, Sendable {
         case .homeRemoved:
             "the node with its volume \(volume) was removed" + choose
                 + ", and \(Remedy.startEmpty(service)) starts it empty"
-        case .branches(let nodes): "its volume \(volume) has different histories on \(list(nodes))" + choose
+        case .branches(let nodes): "its volume \(volume) has different histories on \(list(Array(Set(nodes))))" + choose
         case .forked(let node):
             "its volume \(volume) was written to after the cluster's restore, and node \(node) has writes from before "
                 + "that it lacks" + choose
