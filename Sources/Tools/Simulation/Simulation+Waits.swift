@@ -134,6 +134,7 @@ extension Simulation {
             if isUnsettled { return .nodeAway }
         }
         if latest.isEmpty { return isMissed(mount, by: task, besides: places, tables) ? .dataMissing : nil }
+        if isChoiceLost(at: mount, of: task, besides: latest, tables) { return .dataMissing }
         if latest.contains(where: \.folder.isFromSnapshot) { return .dataMissing }
         let isRenamed = latest.contains { _, folder in
             folder.isAnonymous ? folder.volume.service != task.serviceID : folder.volume.name != mount.name
@@ -156,6 +157,23 @@ extension Simulation {
             return identity.continues(chosen.identity)
                 || folder.volume.name == source && chosen.identity.continues(identity)
         } != true
+    }
+
+    /// Whether chosen data was lost with its disk before a task wrote to it. The data that the operator has left for it
+    /// still has all writes, but only the operator may return to that.
+    private func isChoiceLost(
+        at mount: DataMount, of task: ClusterTask, besides latest: [Place], _ tables: ClusterTables
+    )
+        -> Bool
+    {
+        let bindings = tables.services[task.serviceID]?.volumeBindings ?? []
+        guard let bound = bindings.first(where: { $0.slot == task.slot && $0.target == mount.target })?.identity,
+            let due = dueContent(of: mount, task),
+            !latest.contains(where: { $0.folder.identity?.continues(bound) == true })
+        else { return false }
+        return lostPlaces(of: mount.database).contains {
+            $0.folder.identity == bound && $0.folder.creation > due.lastWrite.number
+        }
     }
 
     /// Whether a task may wait for data that no node has as a volume of its own.
