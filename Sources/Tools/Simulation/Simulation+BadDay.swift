@@ -103,7 +103,7 @@ extension Simulation {
             {
                 dataChecker.note(.copy(folder.content), to: database, at: now, for: mount.service.id)
             }
-            if source.kind == .aside, outcome.volume != mount.binding?.volume {
+            if source.kind == .aside || dataChecker.revived.contains(name), outcome.volume != mount.binding?.volume {
                 dataChecker.revived.insert(outcome.volume)
             }
             if let copy = source.volume.copy { facts.requested.insert(copy.transfer) }
