@@ -282,7 +282,8 @@ extension Simulation {
         func wasReported(on node: NodeID) -> Bool {
             origins(in: decision?.tables.nodes[node]?.description?.volumes ?? []).contains(folder.content.origin)
         }
-        // The leader can decide only by reports. `checkOldCopy` covers the data whose loss it had not heard of.
+        // The leader can decide only by reports. `checkOldCopy` covers the data and the losses that it had not heard of.
+        if decision != nil, !wasReported(on: agent.id) { return }
         let others = Set(agents.map(\.id)).union(facts.lost.keys).map { node in
             (wasReported(on: node) ? folders(on: node) : self.agent(node)?.volumes.sorted.filter(\.isComplete) ?? [])
                 .map(\.content)
@@ -299,7 +300,7 @@ extension Simulation {
         do throws(Violation) {
             try dataChecker.checkRemoval(
                 of: folder.content, at: place, others: others,
-                needsCopy: isProtected == true && !isOvertaken && wasReported(on: agent.id), coverage)
+                needsCopy: isProtected == true && !isOvertaken, coverage)
         } catch { fail(error) }
     }
 
