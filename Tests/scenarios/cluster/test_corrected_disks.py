@@ -1,0 +1,41 @@
+"""The deployment that corrects a service goes through on the disk that this service has filled."""
+
+import shutil
+import unittest
+from typing import Any
+
+from harness import IMAGE, LabCase
+from harness.disks import STATE, replace_disk
+
+
+@unittest.skipUnless(shutil.which("mkfs.ext4"), "there is no mkfs.ext4: make test-deps")
+class CorrectedDisks(LabCase):
+    """Ext4 reserves blocks for root, which the root of a user namespace cannot use."""
+
+    budget_seconds = 120
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        replace_disk(cls.lab, "n1", "ext4", 300, STATE)
+        cls.bed.wait_for_nodes()
+
+    def file(self, level: str) -> dict[str, Any]:
+        """The edition gives both a user namespace, and updates `web` with `start-first`."""
+        both = {"image": IMAGE, "init": True, "environment": {"LEVEL": level}}
+        both["deploy"] = {"update_config": {"monitor": "1s"}}
+        web = both | {"command": "httpd -f -h /www", "ports": [f"{self.port}:80"]}
+        return {"x-swarm-edition": 2027, "services": {"jobs": both | {"command": "sleep 999"}, "web": web}}
+
+    def free_mebibytes(self) -> int:
+        return int(self.on("n1", "df", "--output=avail", "-m", STATE).text.split()[-1])
+
+    def test_either_service_may_have_filled_it(self) -> None:
+        self.deploy(self.file("first"))
+        for key in ("jobs", "web"):
+            with self.subTest(key):
+                self.swarmctl("exec", f"{self.name}_{key}.1", "sh", "-c", "! cat /dev/zero >/app.log; sync")
+                self.assertLess(self.free_mebibytes(), 2)
+                self.deploy(self.file(key))
+                self.assertGreater(self.free_mebibytes(), 100)
+                self.assertEqual(self.page(), "hello")
