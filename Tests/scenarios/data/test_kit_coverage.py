@@ -24,12 +24,12 @@ class KitCoverage(CoverageCase):
 
         rows = {row["Name"]: (row["Kind"], row["LastBackup"] != "none") for row in self.check("shop.kit")}
         names = ("cluster", data, str(created), str(made), f"{self.name}_cache")
-        expected = [("state", True), ("volume", True), ("folder", True), ("bind", False), ("volume", False)]
+        expected = [("state", True), ("volume", True), ("folder", True), ("folder", True), ("volume", False)]
         self.assertEqual([rows.get(name) for name in names], expected)
         first, second = len(self.saved(data, "lines")), len(self.saved(str(created), "lines"))
         self.assertTrue(0 < second <= first <= second + 1, (first, second))
         self.assertEqual([task["ID"] for task in self.tasks(service)], before)
-        self.becomes(lambda: self.kinds("Advice"), ["local-repository", "unsaved-data"])
+        self.becomes(lambda: self.kinds("Advice"), ["local-repository"])
 
 
 @slow

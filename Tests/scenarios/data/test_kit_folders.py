@@ -25,6 +25,7 @@ class ExistingFolders(FolderCase):
         self.write("project/keys/tls", "private")
         (self.project / "keys/link").symlink_to("tls")
         media = self.write("media/film", "long").parent
+        os.truncate(media / "film", 6 << 30)
         mounts = ("./data:/data", "./site.conf:/site.conf", "./keys:/keys:ro")
         self.release({"web": writer("httpd -c /site.conf -h /data", *mounts, ports=[f"{self.port}:80"])})
         self.container("wiki", "true", self.folder / "wiki", f"{media}:/media")
@@ -59,16 +60,16 @@ class FolderChoices(FolderCase):
             bind = {"type": "bind", "source": str(self.folder / name), "target": f"/{name}"}
             mounts.append(bind | {"x-backup": name == "yes"})
         services = {"app": writer("true", *mounts)}
-        self.assertEqual(self.release(services).count("is in no backup"), 4)
+        self.assertEqual(self.release(services).count("is in no backup"), 3)
         self.assertNotIn("is in no backup", self.release(services))
-        self.assertEqual(self.undecided(), ["assets", "large", "other", "project"])
+        self.assertEqual(self.undecided(), ["assets", "large", "project"])
         self.swarmctl("kit", "backup")
-        self.assertEqual(self.uploaded(), {"db", "yes", "grows"})
-        self.assertRegex(self.swarmctl("kit", "check").stderr, "NOT backed up.*/other")
+        self.assertEqual(self.uploaded(), {"db", "yes", "grows", "other"})
+        self.fails_with("/large on n1 is in no backup", self.swarmctl, "kit", "check")
 
         self.fails_with("no container or service mounts", self.swarmctl, "kit", "include", "/srv/mistyped")
         self.fails_with("x-backup is false", self.swarmctl, "kit", "include", "no")
-        self.swarmctl("kit", "include", "other", "project/assets")
+        self.swarmctl("kit", "include", "project/assets")
         self.swarmctl("kit", "exclude", "project", "project/large")
         self.assertEqual(self.uploaded(), {"db", "yes", "grows", "other", "assets"})
         os.truncate(self.project / "grows/file", 6 << 30)
@@ -190,7 +191,7 @@ class FoldersOfAnEarlierKit(FolderCase):
         self.execute(*client, "stack", "deploy", "--resolve-image=never", "-c", "project/compose.yml", "shop")
         self.assertEqual(self.bed.get("/services/shop_db")["Spec"], before)
         self.swarmctl("kit", "backup")
-        self.check("shop.kit")
+        self.fails_with("uploads on n1 is in no backup", self.swarmctl, "kit", "check", "shop.kit")
         self.assertEqual(self.uploaded(), {"created"})
         self.execute(*client, "kit", "include", "project/uploads")
         self.assertEqual(self.uploaded(), {"created", "uploads"})

@@ -234,6 +234,7 @@ class DataWithoutBackup(LossCase):
     def test_empty_volume_returns_and_a_foreign_folder_is_missed(self) -> None:
         self.on("n1", "mkdir", self.disk / "mine")
         self.open_shop(db=self.service("own:/data") | {"x-sticky": True}, files=self.service(f"{self.disk}/mine:/data"))
+        self.swarmctl("kit", "exclude", self.disk / "mine")
         self.create_kit()
         self.lose_all()
         result = self.restore(must_succeed=False)

@@ -26,8 +26,8 @@ class FolderCase(CoverageCase, LossCase):
         self.swarmctl("run", "-d", "--init", *options, IMAGE, "sh", "-c", script + "; exec sleep 9999", node=node)
 
     def undecided(self) -> list[str]:
-        advice = self.bed.get("/swarm/problems").get("Advice", [])
-        return sorted(Path(row["ID"]).name for row in advice if row["Kind"] == "unsaved-data")
+        problems = self.bed.get("/swarm/problems")["Problems"]
+        return sorted(Path(row["Name"]).name for row in problems if row["Kind"] == "unsaved-data")
 
     def uploaded(self) -> set[str]:
         tags = [tag for row in json.loads(self.restic("snapshots", "--no-lock", "--json")) for tag in row["tags"]]

@@ -57,19 +57,40 @@ import Testing
         #expect(seconds == 610)
     }
 
-    @Test(arguments: ["first", "read-only", "no mount", "stated", "proven", "job"])
+    @Test(arguments: [1, 2] as [UInt64]) mutating func aStartPeriodDoesNotShortenThem(version: UInt64) {
+        let task = run(version: version) { $0.spec.container.healthcheck?.startPeriod = .seconds(10) }
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == 610)
+    }
+
+    @Test(arguments: [true, false]) mutating func aHealthyDatabaseHasThemUntilItListens(listens: Bool) {
+        let task = run(version: 1) { $0.spec.container.image = "postgres:17" }
+        _ = agent.onHealthResult(task.id, exitCode: 0, now: now, wallClock: clock)
+        _ = agent.onPorts(task.id, listens ? [5432] : [], now: now, wallClock: clock)
+        let seconds = secondsOfFailures(task)
+        #expect(seconds == (listens ? 20 : 610))
+    }
+
+    @Test(arguments: [true, false]) mutating func aFirstStartThatIsKilledUnheardIsMarked(listens: Bool) {
+        let task = run(version: 1)
+        _ = agent.onPorts(task.id, listens ? [80] : [], now: now, wallClock: clock)
+        _ = secondsOfFailures(task)
+        _ = agent.onExited(task.id, ContainerExit(code: 143, finishedAt: clock), now: now, wallClock: clock)
+        #expect(agent[task.id]?.status.findings.contains(.killedSetUp) == !listens)
+    }
+
+    @Test(arguments: ["read-only", "no mount", "proven", "job"])
     mutating func otherTasksHaveTheirRetries(kind: String) {
-        let task = run(version: kind == "first" ? 1 : 2) { task in
+        let task = run { task in
             switch kind {
             case "read-only": task.spec.container.mounts[0].readOnly = true
             case "no mount": task.spec.container.mounts = []
-            case "stated": task.spec.container.healthcheck?.startPeriod = .seconds(10)
             case "proven": task.predecessorPorts = VersionPorts(taskVersion: 2, ports: [80], hasEntryPort: true)
             default: task.isOfJob = kind == "job"
             }
         }
         let seconds = secondsOfFailures(task)
-        #expect(seconds == (kind == "stated" ? 30 : 20))
+        #expect(seconds == 20)
     }
 
     @Test(arguments: [true, false]) mutating func anyPortEndsTheExcuse(isLocal: Bool) {
