@@ -27,7 +27,7 @@ public struct ViewSurvey: Sendable {
         var absent: [NodeID: Timestamp] = [:]
         var isComplete = true
         tables.nodes.forEachUnordered { node in
-            guard node.status.wasSeen, !acknowledgers.contains(node.id) else { return }
+            if acknowledgers.contains(node.id) { return }
             absent[node.id] = node.status.since
             if node.status.state == .ready { isComplete = false }
         }

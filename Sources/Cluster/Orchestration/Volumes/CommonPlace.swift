@@ -24,9 +24,12 @@ extension ClusterTables {
         guard case .replicated(2...) = service.spec.mode, !isMutant("REPLICAS_SPLIT") else { return .free }
         let names = commonVolumes(of: service)
         if names.isEmpty { return .free }
-        if service.isSpread { return .spread }
+        if service.isSpread || names.contains(where: { cluster?.awaited[$0]?.nodes ?? 0 > 1 }) { return .spread }
+        let isAwaited = names.contains(where: awaitsBackup(of:))
         var holders: [NodeID: [NodeVolume]] = [:]
         nodes.forEachUnordered { node in
+            // A node that only the cluster's backup lists may be gone.
+            if isAwaited, node.description?.restoredAt != nil { return }
             let own = names.compactMap(node.volumes.named).filter {
                 isOwn($0, of: node.id) && !isLeftByFailure($0, on: node)
                     && ($0.isOf(service: service.spec.name) || node.satisfies(service.spec.task.placement))
@@ -34,11 +37,15 @@ extension ClusterTables {
             if !own.isEmpty { holders[node.id] = own }
         }
         if holders.count < 2 { return holders.keys.first.map(CommonPlace.node) ?? .open }
+        // A user has restored the volume, because its node is down.
+        let restored = holders.filter { $0.value.contains { $0.data?.origin == .restore } }.keys
+        let reachable = holders.keys.filter { nodes[$0]?.status.state != .down }
+        if restored.count == 1, Array(restored) == reachable { return .node(reachable[0]) }
         let used = nodesOfReplicas(of: service).filter { holders[$0] != nil }
         if let node = used.first { return used.count == 1 ? .node(node) : .spread }
-        // A removed stack has left the volumes of its replicas.
+        // The volumes of spread replicas have outlasted their stack, or have come back from backups.
         let users = holders.values.compactMap { $0.first { $0.isOf(service: service.spec.name) }?.usedBy }
-        if Set(users).count > 1 { return .spread }
+        if Set(users).count > 1 || restored.count > 1 { return .spread }
         let ranks = holders.map { node, volumes in (volumes.count, volumes.map(\.usedAt).max() ?? .zero, node) }
         return ranks.max(by: <).map { .node($0.2) } ?? .open
     }
