@@ -150,6 +150,7 @@ public final class Simulation {
         if options.kind == .managers, options.seed % 4 == 2 { try ProbationRun(in: self).play() }
         if options.kind == .managers, options.seed % 4 == 2 { try FullDiskRun(in: self).play() }
         if options.kind == .managers, options.seed % 4 == 2 { try StopRun(in: self).play() }
+        if options.kind == .managers, options.seed % 4 == 2 { try ScalingRun(in: self).play() }
     }
 
     private func comeToRest() throws {

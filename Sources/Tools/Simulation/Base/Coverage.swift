@@ -62,6 +62,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
     case fullDiskFreedByUpdate, fullDiskKeptOldTasks
     case stackStopped, stackStartedInOrder
+    case addressComparedWithView, replicaJoinedVolume
     case clusterConverged, servicesConverged
 }
 

@@ -378,6 +378,7 @@ extension ManagerProcess {
                 world.sickness.note(changes)
                 world.replicas.note(changes, tables)
                 try world.clusterChecker.check(changes, tables, world.coverage)
+                try world.checkAddresses(changes, tables)
                 try world.checkData(changes, tables)
                 try world.checkDeployments(changes, tables)
             }

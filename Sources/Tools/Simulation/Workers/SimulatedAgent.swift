@@ -46,6 +46,8 @@ final class SimulatedAgent {
     var tablesBusyUntil: Microseconds = 0
     /// Tasks that the machine routes clients to, whether or not its daemon is running.
     private(set) var led: Set<TaskID> = []
+    /// The addresses that the machine forwards to, whether or not its daemon is running.
+    private(set) var view: AddressChecker.View = [:]
     /// When the leader last heard from the node. After a long silence it marks the node down and stops waiting for it.
     private var lastHeard: Microseconds = 0
     private var mayBeGivenUpUntil: Microseconds = 0
@@ -117,6 +119,7 @@ final class SimulatedAgent {
         leases.holder = LeaseHolder(orders: leases.holder.orders)
         leases.hasStandIn = false
         led = []
+        view = [:]
         for id in containers.keys.sorted() {
             if world.chance.percent(50) { containers[id] = nil } else { containers[id]?.state = .exited(255) }
         }
@@ -227,6 +230,7 @@ final class SimulatedAgent {
         later(1...50, butNotBefore: tablesBusyUntil) { [self, session] in
             guard let daemon else { return }
             led = daemon.ledTasks
+            view = daemon.addressView
             if message.wantsAnswer {
                 session?.submit { duties, id in duties.answer(id, sequence: message.sequence) }
             }
@@ -314,6 +318,18 @@ final class SimulatedAgent {
 }
 
 extension Agent {
+    fileprivate var addressView: AddressChecker.View {
+        var view: AddressChecker.View = [:]
+        // Sorted, so that a run stays deterministic if an address is in two endpoints.
+        for endpoint in endpoints.values.map(\.value).sorted(by: { $0.task < $1.task }) {
+            view[endpoint.network, default: [:]][endpoint.address] = endpoint.serviceName
+        }
+        for service in services.values.sorted(by: { $0.service < $1.service }) {
+            for address in service.virtualIPs { view[service.network, default: [:]][address] = service.name }
+        }
+        return view
+    }
+
     /// The tasks that the managers want clients routed to.
     fileprivate var ledTasks: Set<TaskID> { Set(endpoints.values.filter(\.value.isServing).map(\.value.task)) }
 }
