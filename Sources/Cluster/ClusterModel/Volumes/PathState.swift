@@ -31,6 +31,8 @@ public struct PathState: Hashable, Sendable {
     public var usesWriteAheadLog: Bool = false
     /// Whether the path is a regular file. Nodes before 0.10.0 do not state it.
     public var isFile: Bool = false
+    /// The number of files and folders directly in a local folder, up to a limit; 0 if unknown.
+    public var entryCount: UInt32 = 0
 
     public static let inventoryPrefix = "inventory:"
     /// Files that only make git keep their folder.
@@ -58,6 +60,7 @@ extension PathState: StructMessage {
         try coder.field(8, "inventory", &inventory)
         try coder.field(9, "uses_write_ahead_log", &usesWriteAheadLog)
         try coder.field(10, "is_file", &isFile)
+        try coder.field(11, "entry_count", &entryCount)
     }
 }
 

@@ -328,9 +328,22 @@ struct FolderRule {
     /// The questions for the inventories of the copies that these nodes have, and of their originals.
     func comparisons(among nodes: [NodeID]) -> [(node: NodeID, path: String)] {
         nodes.flatMap { node -> [NodeID] in
-            guard let original = original(ofCopyOn: node), !isBeingLeft(original) else { return [] }
+            guard let original = original(ofCopyOn: node), !isBeingLeft(original), !isRefusedByCount(on: node, original)
+            else { return [] }
             return state(of: original).content == .filled ? [node, original.binding.node] : [node]
         }.map { ($0, PathState.inventoryPrefix + path(on: $0)) }
+    }
+
+    /// Whether a look at the top of both folders shows that the copy is refused, so that neither has to be read.
+    private func isRefusedByCount(on node: NodeID, _ original: StoredVolume) -> Bool {
+        let counts = [state(on: node).entryCount, state(of: original).entryCount]
+        return !counts.contains(0) && counts[0] != counts[1] && state(of: original).content == .filled
+            && needsEqualCopy(on: node, of: original)
+    }
+
+    /// Constraints that exclude the original's node may lead to other files on purpose.
+    private func needsEqualCopy(on node: NodeID, of original: StoredVolume) -> Bool {
+        (fits(original) || original.folder?.isCreated == true) && !isInUse(on: node)
     }
 
     /// The folder that tasks have used last, if the node has other files at that path, on a disk of its own.
@@ -386,6 +399,7 @@ struct FolderRule {
         func wait(_ fault: FolderWait.CopyFault) -> Verdict {
             self.wait(for: record, .copy(on: tables.nodes[node]?.hostname ?? "", fault))
         }
+        if isRefusedByCount(on: node, record) { return wait(.different) }
         guard let copy = inventory(on: node) else { return wait(.unread) }
         if state(of: record).content == .filled {
             guard let original = inventory(on: record.binding.node) else { return wait(.unread) }
@@ -393,8 +407,7 @@ struct FolderRule {
                 return copy.timeSum != original.timeSum && copy.isChanging && !isInUse(on: node)
                     ? wait(.changing) : .use
             }
-            // Constraints that exclude the original's node may lead to other files on purpose.
-            if fits(record) || folder.isCreated, !isInUse(on: node) { return wait(.different) }
+            if needsEqualCopy(on: node, of: record) { return wait(.different) }
         }
         if copy.writtenAt < folder.movedAt { return wait(.outdated) }
         if isInUse(on: node) { return .use }

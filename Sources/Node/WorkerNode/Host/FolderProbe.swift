@@ -13,6 +13,7 @@ final class FolderProbe: Sendable {
     private static let threadsMax = 64
     /// A folder with more directories than this counts as having files.
     private static let visitedFoldersMax = 64
+    private static let countedEntriesMax: UInt32 = 1_000
     /// Entries that a new file system or a checkout puts into a folder without data.
     static let placeholders = PathState.placeholders.union([".", "..", "lost+found"])
     static let localFileSystems: Set = ["ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs", "overlay"]
@@ -120,6 +121,7 @@ final class FolderProbe: Sendable {
             var system = statvfs()
             let disk = statvfs(path, &system) == 0 ? UInt64(system.f_fsid) : 0
             state.localID = UInt64(status.st_ino) ^ (UInt64(status.st_dev) &+ disk).byteSwapped
+            state.entryCount = entryCount(of: path)
         }
         state.isUnmounted =
             state.content != .filled && disks.unmounted.contains { $0.count > mountDepth && names.starts(with: $0) }
@@ -146,15 +148,32 @@ final class FolderProbe: Sendable {
         return (names, 0)
     }
 
+    /// Counts the entries that an inventory would have.
+    private static func entryCount(of path: String) -> UInt32 {
+        guard let stream = opendir(path) else { return 0 }
+        defer { closedir(stream) }
+        var count: UInt32 = 0
+        while count < countedEntriesMax, let entry = readdir(stream) {
+            let type = Int(entry.pointee.d_type)
+            if type == DT_UNKNOWN { return 0 }
+            if [DT_DIR, DT_REG].contains(type), !placeholders.contains(name(of: entry)) { count += 1 }
+        }
+        return count
+    }
+
+    private static func name(of entry: UnsafeMutablePointer<dirent>) -> String {
+        withUnsafePointer(to: &entry.pointee.d_name) { tuple in
+            tuple.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
+        }
+    }
+
     /// True also for anything that cannot be read as a folder.
     private static func hasFiles(_ path: String, _ budget: inout Int) -> Bool {
         guard budget > 0, let stream = opendir(path) else { return true }
         defer { closedir(stream) }
         budget -= 1
         while let entry = readdir(stream) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { tuple in
-                tuple.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
+            let name = name(of: entry)
             if placeholders.contains(name) { continue }
             if Int(entry.pointee.d_type) == DT_LNK || hasFiles("\(path)/\(name)", &budget) { return true }
         }
