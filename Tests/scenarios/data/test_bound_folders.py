@@ -102,24 +102,23 @@ class OtherFolders(DiskCase):
         self.write("shared/log", "")
         self.set("n1", "pause")
         self.up(
-            one=service(f"{self.disk}/one:/d", script=COUNT),
+            one=service(f"{self.disk}/one:/d"),
             two=service(f"{self.disk}/two:/d", script=COUNT, deploy={"replicas": 2}),
-            file=service(f"{self.disk}/file:/d/log", script=COUNT),
+            file=service(f"{self.disk}/file:/d/log"),
             reader=service(f"{self.disk}/two:/d:ro"),
             shared=service(f"{self.folder}/shared:/d", script=COUNT),
         )
         self.set("n1", "active")
         self.assertEqual(named(), [])
-        self.assertIn(f"{self.name}_one ({self.disk}/one)", self.swarmctl("node", "drain", "n2").stderr)
+        self.assertIn(f"{self.name}_two ({self.disk}/two)", self.swarmctl("node", "drain", "n2").stderr)
         keys = ("one", "two", "file", "reader", "shared")
         self.becomes(lambda: [node for key in keys for node in self.places(key)], ["n1"] * 6)
         ids = [f"other-folder/{self.name}_{key}{self.disk}/{key}" for key in ("file", "one", "two")]
         self.becomes(named, ids)
         self.set("n2", "active")
         self.becomes(lambda: self.swarmctl("status", must_succeed=False).status, 0)
-        self.swarmctl("status", "--dismiss", ids[1])
-        notice = self.swarmctl("node", "drain", "n1").stderr
-        self.assertEqual([f"({self.disk}/{key})" in notice for key in ("one", "two")], [False, True])
+        self.swarmctl("status", "--dismiss", ids[2])
+        self.assertNotIn(f"({self.disk}/two)", self.swarmctl("node", "drain", "n1").stderr)
 
 
 class DrainedFolders(DiskCase):
@@ -134,9 +133,10 @@ class DrainedFolders(DiskCase):
         self.up(
             made=service(f"{self.disk}/made:/d", script=COUNT),
             db=service(anywhere("db", DATA), script=f"touch {DATA}/PG_VERSION"),
-            cache=service(anywhere("cache"), script=COUNT),
+            cache=service(anywhere("cache")),
             shared=service(f"{self.folder}/shared:/d", script=COUNT),
         )
+        self.on("n2", "touch", self.disk / "cache/from-its-operator")
         self.on("n1", "mkdir", self.disk / "made")
         self.set("n1", "active")
         self.drain("n2")

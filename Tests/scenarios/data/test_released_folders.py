@@ -126,12 +126,13 @@ class ReleasedFolders(FolderCase):
 class LeftFolders(FolderCase):
     budget_seconds = 90
 
-    def test_logs_stay_behind_and_data_holds_its_task(self) -> None:
+    def test_unwritten_folders_stay_behind_and_data_holds_its_task(self) -> None:
         def app(name: str, *volumes: str, target: str = "/log") -> dict[str, Any]:
             for node in self.nodes:
                 self.on(node, "mkdir", self.disk / name)
             bind = {"type": "bind", "source": f"{self.disk}/{name}", "target": target}
-            return service(bind, *volumes, script=f"touch {target}/file; {COUNT}")
+            self.on("n2", "touch", self.disk / name / "file")
+            return service(bind, *volumes, script=COUNT)
 
         sticky = {"x-sticky": True}
         services = {

@@ -77,7 +77,7 @@ package enum DrainNotice {
         let counts = Dictionary(running.map { ($0, UInt64(1)) }, uniquingKeysWith: +)
         var lines: [String] = stops.compactMap { stop in
             let own = services.filter { $0.ID == stop.ServiceID && tasks.map(\.ServiceID).contains($0.ID) }
-            return own.isEmpty ? nil : "\(names(own)) stops: \(stop.Reason)"
+            return own.isEmpty ? nil : "service \(names(own)) stops: \(stop.Reason)"
         }.sorted()
         let services = services.filter { !stops.map(\.ServiceID).contains($0.ID) }
         let moves = moves.filter { !stops.map(\.ServiceID).contains($0.ServiceID) }

@@ -45,9 +45,9 @@ public struct DrainForecast {
                 let refusal = others.isEmpty ? nil : round.explanation(of: demand, of: id)?.description
                 departure.reason = refusal ?? "no other node takes tasks"
             } else if tables.sticksOnlyToFolders(task, on: home) {
-                if !tables.followsCopies(task) { departure.reason = staying(task, on: home, with: "folders") }
+                if !tables.followsCopies(task) { departure.reason = staying(task, on: home) }
             } else if tables.hasVolumes(task), !departure.movesVolumes {
-                departure.reason = staying(task, on: home, with: "volumes")
+                departure.reason = staying(task, on: home)
             }
             if departure.reason == nil {
                 let fitting = (departure.open + [home.id]).sorted()
@@ -60,8 +60,12 @@ public struct DrainForecast {
         }
     }
 
-    private func staying(_ task: ClusterTask, on home: Node, with data: String) -> String {
-        "its \(data) stay on \(home.hostname); after the drain, \(tables.wayOn(for: task, from: home))"
+    private func staying(_ task: ClusterTask, on home: Node) -> String {
+        let volumes = tables.volumeNames(of: task, on: home)
+        let subject = volumes.isEmpty ? "it stays" : "its volumes (\(volumes.joined(separator: ", "))) stay"
+        let time =
+            task.spec.container.mounts.contains { !$0.readOnly && $0.boundPath != nil } ? "after the drain, " : ""
+        return "\(subject) on \(home.hostname); \(time)\(tables.wayOn(for: task, from: home))"
     }
 
     /// The paths to ask each node about.
@@ -93,7 +97,7 @@ public struct DrainForecast {
         let paths = Set(plan.waits.map(\.path)).sorted().joined(separator: " and ")
         let name = departure.home.hostname
         if departure.movesVolumes {
-            return staying(departure.task, on: departure.home, with: "folders")
+            return staying(departure.task, on: departure.home)
         }
         return
             "its folder \(paths) stays on \(name); after the drain, it goes on where `rsync -a --delete` has made an "

@@ -63,7 +63,7 @@ struct FolderWait: Equatable {
                 + "bring that copy or its node back, \(anyway)"
         case .copy(let other, .unsealed):
             "the copy of its folder \(path) on node \(other) may be incomplete or older than the one on node \(hostname), "
-                + "which \(obstacle); to start the task on the copy, run touch on that folder"
+                + "which \(obstacle); to start the task on the copy, run touch on that folder, or \(release)"
         case .onlyInBackup:
             "its folder \(path) has not come back to node \(hostname); create it there with mkdir to start empty"
         case .unmounted:

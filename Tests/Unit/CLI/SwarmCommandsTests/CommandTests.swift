@@ -158,7 +158,7 @@ import Testing
             #expect(try await swarmctl("node", "ls", "--format", format, on: engine).stdout == "n1 Active\n")
             _ = try await swarmctl("service", "create", "--name", "web", "web:1", on: engine)
             let drain = try await swarmctl("node", "drain", "n1", on: engine)
-            #expect(drain.stdout == "n1\n" && drain.stderr.hasPrefix("interrupted until the next task serves: web"))
+            #expect(drain.stdout == "n1\n" && drain.stderr == "service web stops: no other node takes tasks\n")
             #expect(try await swarmctl("node", "ls", "--format", format, on: engine).stdout == "n1 Drain\n")
             #expect(try await swarmctl("node", "demote", "n1", on: engine).status == 1)
             let unknown = try await swarmctl("node", "ls", "--format", "{{.Colour}}", on: engine)

@@ -91,6 +91,14 @@ import Testing
                 + "(`swarmctl volume move VOLUME NODE` moves a volume with its tasks)")
     }
 
+    @Test func `A service with nowhere to go is named first, and only once`() throws {
+        let services = try ["db", "web"].map { try service($0, #"{"Replicated":{"Replicas":1}}"#) }
+        let tasks = try ["db", "web"].map { try task(of: $0) }
+        let stops = [Docker.DrainStop(ServiceID: "id-db", Reason: "no room")]
+        let text = try #require(DrainNotice.text(tasks, services, stops: stops))
+        #expect(text.hasPrefix("service db stops: no room\ninterrupted until the next task serves: web ("))
+    }
+
     @Test func `Written binds are named until their advice is dismissed`() throws {
         let text = """
             {"ID":"id-app","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Endpoint":{"Spec":{}},"Spec":{"Name":"app",

@@ -1,0 +1,108 @@
+"""A task stays with a folder that it has written to, although every node has that path, as after `git clone`."""
+
+import shlex
+from typing import Any
+
+from bound_folders import COUNT, DiskCase
+from replica_data import service
+
+STICKY = {"x-sticky": True}
+
+
+class WrittenFolders(DiskCase):
+    budget_seconds = 120
+
+    def checkout(self, name: str, script: str = COUNT, *others: str, **keys: Any) -> dict[str, Any]:
+        """A service whose folder has a tracked file on each node."""
+        for node in self.nodes:
+            self.on(node, "sh", "-c", f"mkdir -p {self.disk}/{name}; echo 1 >{self.disk}/{name}/settings")
+        return service(f"{self.disk}/{name}:/d", *others, script=script, **keys)
+
+    def begin_on_n2(self, **services: dict[str, Any]) -> None:
+        self.set("n1", "pause")
+        self.deploy({"services": services, "volumes": {"v": {}}})
+        self.set("n1", "active")
+
+    def test_a_drain_names_and_holds_only_the_writers(self) -> None:
+        self.write("shared/log", "")
+        for node in self.nodes:
+            self.on(node, "touch", self.disk / "file")
+        # The write is deeper than a bounded search would look.
+        self.on("n2", "sh", "-c", f"mkdir -p {self.disk}/media/a/b; cd {self.disk}/media/a; seq 20000 | xargs touch")
+        held = {
+            "vault": self.checkout("vault"),
+            "logs": self.checkout("logs"),
+            "media": self.checkout("media", "echo 1 >/d/a/b/film"),
+            "file": service(f"{self.disk}/file:/d/log", script=COUNT),
+            "reader": service(f"{self.disk}/vault:/d:ro"),
+        }
+        free = {
+            "config": self.checkout("config", "cat /d/settings"),
+            "cache": self.checkout("cache", **{"x-sticky": False}),
+            "shared": service(f"{self.folder}/shared:/d", script=COUNT),
+        }
+        saver = self.checkout("saver", f"trap '{COUNT}; exit' TERM; sleep 1d & wait")
+        self.begin_on_n2(**held, **free, saver=saver)
+        self.on("n2", "sh", "-c", f"echo 2 >{self.disk}/config/settings")
+
+        drain = shlex.join(map(str, self.command("swarmctl", "node", "drain", "n2")))
+        asked = self.execute("script", "-qec", drain, "/dev/null", input="n\n", must_succeed=False)
+        self.assertIn("Drain anyway?", asked.output)
+        self.assertEqual({key for key in held | free if f"{self.name}_{key} stops: " in asked.output}, set(held))
+        self.assertEqual(self.bed.get("/nodes/n2")["Spec"]["Availability"], "active")
+
+        self.drain("n2")
+        self.becomes(lambda: [self.places(key) for key in free], [["n1"]] * 3)
+        for key in (*held, "saver"):
+            self.says(key, "on node n1 differs")
+        self.follow_advice("logs")
+        for key in ("vault", "file"):
+            self.copy(key, "n1", "--format=posix")
+        moved = ("logs", "vault", "reader", "file")
+        self.becomes(lambda: [self.places(key) for key in moved], [["n1"]] * 4)
+        self.becomes(lambda: [self.starts(key) for key in moved], [1, 2, 2, 2])
+        self.set("n2", "active")
+        self.becomes(lambda: [self.places(key) for key in ("media", "saver")], [["n2"]] * 2)
+
+    def test_the_remedies_work_for_sticky_services(self) -> None:
+        self.on("n2", "sh", "-c", f"cd {self.disk}; echo 1 >proxy.conf")
+        self.begin_on_n2(
+            proxy=service(f"{self.disk}/proxy.conf:/proxy.conf:ro", **STICKY),
+            web=self.checkout("web", "true", **STICKY),
+            pair=self.checkout("pair", deploy={"replicas": 2}, **STICKY),
+            both=self.checkout("both", f"{COUNT}; echo kept >>/v/row", "v:/v", **STICKY),
+        )
+        self.on("n2", "touch", self.disk / "web/upload")
+        self.addCleanup(self.set, "n2", "active")
+        notice = self.swarmctl("node", "drain", "n2").stderr
+        self.assertIn(f"{self.name}_proxy stops: no other node has {self.disk}/proxy.conf", notice)
+        for key in ("web", "pair", "both"):
+            self.assertRegex(notice, f"{self.name}_{key} stops: .*volume release {self.name}_{key} n2")
+        self.says("web", "on node n1 differs")
+        self.says("pair", "its folders are on node n2")
+        self.says("both", "its volumes are on node n2")
+        self.becomes(lambda: self.swarmctl("ps", "-q", node="n2").text, "")
+        for path in ("proxy.conf", "web", "pair"):
+            self.copy(path, "n1")
+        for key in ("pair", "both"):
+            self.swarmctl("volume", "release", "-d", f"{self.name}_{key}", "n2")
+        self.swarmctl("volume", "move", f"{self.name}_v", "n1")
+        self.becomes(lambda: [n for key in ("proxy", "web", "pair", "both") for n in self.places(key)], ["n1"] * 5)
+        self.becomes(lambda: self.starts("pair"), 4)
+        self.becomes(lambda: self.swarmctl("exec", f"{self.name}_both.1", "cat", "/v/row").text, "kept\nkept")
+
+    def test_a_writer_waits_for_its_lost_node_until_it_is_released(self) -> None:
+        self.begin_on_n2(
+            vault=self.checkout("vault"), web=self.checkout("web", **STICKY), config=self.checkout("config", "true")
+        )
+        # A later checkout must not pass for a mirror.
+        self.on("n1", "touch", self.disk / "vault/settings")
+        self.kill("n2")
+        self.addCleanup(self.start, "n2")
+        self.becomes(lambda: self.places("config"), ["n1"])
+        self.says("vault", "n2, which is down")
+        for key in ("vault", "web"):
+            self.becomes(lambda key=key: f"volume release {self.name}_{key} n2" in self.status(), True)
+            self.assertNotIn("n1", self.places(key))
+            self.swarmctl("volume", "release", f"{self.name}_{key}", "n2")
+            self.assertEqual((self.places(key), self.starts(key)), (["n1"], 1))
