@@ -46,7 +46,7 @@ extension Agent {
         guard !fillers.isEmpty, !predecessors.isEmpty else { return nil }
         var status = record.status
         status.message = "waiting for the end of a task whose files fill the disk"
-        if predecessors.contains(where: fillers.contains) { status.cause = .predecessorFillsDisk }
+        status.cause = predecessors.contains(where: fillers.contains) ? .predecessorFillsDisk : .otherTaskFillsDisk
         return move(id, to: .preparing, status)
     }
 

@@ -24,7 +24,7 @@ class CorrectedDisks(LabCase):
         """The edition gives both a user namespace, and updates `web` with `start-first`."""
         both = {"image": IMAGE, "init": True, "environment": {"LEVEL": level}}
         both["deploy"] = {"update_config": {"monitor": "1s"}}
-        web = both | {"command": "httpd -f -h /www", "ports": [f"{self.port}:80"]}
+        web = both | {"command": "httpd -f -h /www", "ports": [f"{self.port}:80"], "depends_on": ["jobs"]}
         return {"x-swarm-edition": 2027, "services": {"jobs": both | {"command": "sleep 999"}, "web": web}}
 
     def free_mebibytes(self) -> int:

@@ -68,3 +68,10 @@ class AbsoluteFoldersOfAnEarlierKit(FolderCase):
         self.execute(*client, "kit", "include", private)
         self.assertEqual((self.uploaded(), self.undecided()), ({"data", "private"}, []))
         self.execute(*client, "kit", "check", "shop.kit")
+
+        later = self.write("srv/later/file", "photo").parent
+        self.release({"new": writer("true", f"{later}:/data")})
+        self.becomes(self.undecided, ["later"])
+        self.execute(*client, "kit", "disable")
+        self.create()
+        self.assertEqual(self.uploaded(), {"data", "private", "later"})

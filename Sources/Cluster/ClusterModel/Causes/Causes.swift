@@ -29,6 +29,8 @@ public enum TaskCause: String, CauseKind {
     case portUnopened = "port-unopened"
     /// Its node has no room for it, because the files of the task that it is to replace fill the disk.
     case predecessorFillsDisk = "predecessor-fills-disk"
+    /// Likewise, but the files are those of another task.
+    case otherTaskFillsDisk = "other-task-fills-disk"
 
     /// The spec and the image do not describe a container that a node could create.
     case invalidSpec = "invalid-spec"

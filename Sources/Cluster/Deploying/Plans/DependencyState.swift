@@ -30,6 +30,9 @@ enum DependencyState: Hashable {
             self = condition == .completed ? .failed("it is asleep") : .met
         } else if condition == .healthy, fresh.contains(where: \.runsUnchecked) {
             self = .failed("it has no health check")
+        } else if condition != .completed, fresh.contains(where: { $0.knownCause == .otherTaskFillsDisk }) {
+            // Its former task still runs, and the dependent service may be the one whose update makes room.
+            self = .met
         } else if progress.awaitsPromotion && condition != .completed || isTimed && condition == .started {
             self = .met
         } else if isTimed {
