@@ -7,7 +7,8 @@ extension Agent {
     /// container, so its files state no start period, or one that was never put to the test.
     func mayPrepareData(_ record: TaskRecord) -> Bool {
         let task = record.task
-        guard !isMutant(task.isOfFirstVersion ? "FIRST_IMPORT_KILLED" : "CONVERSION_KILLED"), record.hasYetToComeUp,
+        if task.isOfFirstVersion ? isMutant("FIRST_IMPORT_KILLED") : isMutant("CONVERSION_KILLED") { return false }
+        guard record.hasYetToComeUp,
             task.hasWritableData, !task.isOfJob
         else { return false }
         // A rollback or a forced update gives a new version to a spec that has been up before.
