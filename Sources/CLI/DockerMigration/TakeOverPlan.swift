@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import StackClient
 import SwarmClient
@@ -147,6 +148,10 @@ struct TakeOverPlan {
             } else if mount.ReadOnly != true {
                 notes.append("service \(service.name) writes to \(path) of its node, which is not copied")
                 homes.formUnion(docker.liveTasks(of: service.ID).compactMap(\.NodeID))
+                // Each file that a task has created there has a shifted owner.
+                for node in nodes where docker.machines[node]?.shiftsOwners == true && WrittenStore.mayHoldData(path) {
+                    obstacles.append(ShiftedOwners.obstacle("\(path) on \(docker.hostname(node))"))
+                }
             }
         }
         entry.homes = homes.sorted().compactMap { place(of: $0, for: service) }

@@ -322,6 +322,11 @@ class Obstacles(ComposeCase):
         self.migrate("--back site copy")
         self.assertEqual(self.ask("docker exec copy-job-1 ls /data"), ["after", "before"])
 
+    def test_socket_of_rootless_docker_is_named(self):
+        self.sh("mkdir -p /run/user/1000; touch /run/user/1000/docker.sock")
+        for output in (self.migrate(), self.migrate("--take-over site", status=1)):
+            self.assertIn("--from unix:///run/user/1000/docker.sock", output)
+
     def test_unhealthy_container(self):
         self.up("site", {"web": {"healthcheck": {"test": "false", "interval": "1s", "retries": 1}}})
         wait("it is unhealthy", lambda: self.ask("docker ps -q --filter health=unhealthy"))
@@ -394,6 +399,11 @@ class OwnFiles(ComposeCase):
         self.assertNotIn("site-web-1", self.refused("site", "site-paused-1"))
         self.assertIn("12MB in /etc", self.migrate("--take-over --force site"))
         self.assertEqual(len(self.ask("swarmctl exec site_web.1 ls /app/uploads")), 12)
+        # A return would end the task's own files.
+        self.sh("swarmctl exec site_web.1 sh -c 'head -c 11000000 /dev/urandom >/app/index'")
+        self.assertIn("site_web.1 loses 11MB in /app", self.migrate("--back site", status=1))
+        self.assertEqual(self.services()["site_web"], "1/1")
+        self.assertIn("The downtime will be", self.migrate("--back --force site"))
 
     def test_caches_logs_mounts_and_changed_owners_do_not(self):
         self.write("site/Dockerfile", "FROM box:1\nRUN mkdir /app && head -c 12000000 /dev/urandom >/app/code\n")
@@ -446,7 +456,8 @@ class TodaysDocker(ComposeCase):
         self.write("undated/manifest.json", [manifest | {"Config": "config.json", "RepoTags": ["undated:1"]}])
         self.sh("tar -cC undated --exclude index.json --exclude oci-layout . | docker load")
         self.write("site/Dockerfile", "FROM box:1\nRUN echo built >/built\n")
-        services = {"db": {"volumes": ["data:/data"]}, "bare": {"image": "undated:1"}, "web": {"build": ".", "image": "web:1"}}
+        web = {"build": ".", "image": "web:1"}
+        services = {"db": {"volumes": ["data:/data"]}, "bare": {"image": "undated:1"}, "web": web}
         self.up("site", services, volumes={"data": {}})
         self.sh("docker exec site-db-1 touch /data/before")
         before = self.containers()
@@ -485,6 +496,7 @@ class Failures(ComposeCase):
             output = self.sh("! swarmctl migrate compose --take-over --timeout 20s site")
             self.assertIn("--take-over site", output)
             self.assertIn("--back site", output)
+            self.assertNotIn("Correct the program", output)
             self.assertEqual(self.ask("docker ps -q"), [])
             (self.home / "site/flags/broken").unlink()
             self.migrate(f"{OPTION[side]} site")
@@ -621,7 +633,8 @@ class ThreeMachines(ComposeCase):
         # The functions that run before a command.
         before = {
             "swarmctl init": [check], "swarmctl service scale": [check], "swarmctl volume move": [check],
-            "swarmctl node drain": [check], "swarmctl node demote": [lambda: setattr(orders, "address", second.address), check],
+            "swarmctl node drain": [check],
+            "swarmctl node demote": [lambda: setattr(orders, "address", second.address), check],
         }
         steps = []
         for step in self.steps:

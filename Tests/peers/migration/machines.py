@@ -106,7 +106,8 @@ class Machine:
         self.process, self.dockerd = None, dockerd(is_todays, shifts_owners)
         if shifts_owners:
             os.makedirs(self.folder)
-            Path(self.folder, "ranges").write_text(f"nobody:{FIRST_SHIFTED_ID}:65536\nnogroup:{FIRST_SHIFTED_ID}:65536\n")
+            ranges = [f"{name}:{FIRST_SHIFTED_ID}:65536\n" for name in ("nobody", "nogroup")]
+            Path(self.folder, "ranges").write_text("".join(ranges))
 
     def start(self):
         os.makedirs(f"{self.folder}/run")

@@ -301,7 +301,17 @@ struct MigrateCompose: EngineCommand {
         var copiedBytes: [String: Int64] = [:]
         for (journal, source) in named {
             objections += source.migration.objections(to: journal, source.sides, companions: Set(projects))
-            guard journal.phase == .moved, !journal.record.copies.isEmpty else { continue }
+            guard journal.phase == .moved else { continue }
+            for stack in journal.record.stacks where source.hasStack(of: journal) {
+                let losses: StopLosses = try await StopLosses(ofStack: stack, source.migration.here.manager)
+                if losses.areLarge, !force {
+                    objections +=
+                        losses.sentences + ["\(StopLosses.rule) Save them with `swarmctl cp`, and add --force"]
+                } else {
+                    losses.sentences.forEach(Console.warning)
+                }
+            }
+            guard !journal.record.copies.isEmpty else { continue }
             // Docker keeps its former data aside, and gets the stack's.
             let sizes = try await source.migration.volumeSizes(on: source.migration.here)
             let bytes = journal.record.copies.compactMap { sizes[$0.name] }.reduce(0, +)

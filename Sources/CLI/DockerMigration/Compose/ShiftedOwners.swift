@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import LinuxSystem
@@ -15,9 +16,7 @@ struct ShiftedOwners {
     private let groups: [Range<UInt64>]
     private let containers: [Docker.Container]
 
-    /// - Returns: nil if the daemon shifts no owners.
-    init?(_ all: [Docker.Container], _ info: Docker.Info) {
-        guard info.shiftsOwners else { return nil }
+    init(_ all: [Docker.Container], _ info: Docker.Info) {
         let isRootless: Bool = info.SecurityOptions.contains("name=rootless")
         containers = all.filter { isRootless || $0.HostConfig.UsernsMode != "host" }
         let process: String? = containers.lazy.compactMap(\.visibleProcess).first
@@ -39,19 +38,22 @@ struct ShiftedOwners {
         }
     }
 
+    static func obstacle(_ folder: String) -> String {
+        "\(folder) has owners that Docker's user namespace has shifted, so a stack could not use it. Stop its "
+            + "containers, copy it into a named volume with `cp -a`, and start them on that volume first"
+    }
+
     /// - Parameter machine: has the containers' volumes.
     func obstacles(_ machine: MigrationCluster.Machine) async throws -> [String] {
         var paths: Set<String> = []
         for mount in containers.flatMap(\.Mounts) {
-            if mount.mountType == "bind" { paths.insert(mount.Source) }
+            if mount.mountType == "bind", WrittenStore.mayHoldData(mount.Source) { paths.insert(mount.Source) }
             guard let volume = machine.volume(mount.Name ?? ""), !volume.isOwnFolder else { continue }
             paths.insert(volume.Options?["device"].flatMap { $0.hasPrefix("/") ? $0 : nil } ?? mount.Source)
         }
         var obstacles: [String] = []
         for path in paths.sorted() where try await hasShiftedFile(path) {
-            obstacles.append(
-                "\(path) has owners that Docker's user namespace has shifted, so a stack could not use it. Copy it into a "
-                    + "named volume with `cp -a`, mount that instead, and run `docker compose up -d` first")
+            obstacles.append(Self.obstacle(path))
         }
         return obstacles
     }

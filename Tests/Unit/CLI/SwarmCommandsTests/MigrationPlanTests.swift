@@ -79,6 +79,24 @@ import Testing
             ])
     }
 
+    @Test func aWritableFolderWithShiftedOwnersIsAnObstacle() throws {
+        var sides = try Self.shop()
+        sides.docker.objects.services[0].Spec.TaskTemplate?.ContainerSpec?.Mounts = try Self.decoded(
+            """
+            [{"Type": "bind", "Source": "/srv/db", "Target": "/db"},
+             {"Type": "bind", "Source": "/srv/site", "Target": "/site", "ReadOnly": true}]
+            """)
+        #expect(TakeOverPlan(["shop"], sides).obstacles == [])
+        sides.docker.machines["d2"]?.shiftsOwners = true
+        #expect(TakeOverPlan(["shop"], sides).obstacles == [ShiftedOwners.obstacle("/srv/db on n2")])
+    }
+
+    @Test func theUserOfARootlessDaemonIsNoShiftedOwner() {
+        #expect(ShiftedOwners.shiftedRanges(ofMap: "  0  1000  1\n  1  100000  65536\n") == [100_000..<165_536])
+        #expect(ShiftedOwners.shiftedRanges(ofMap: "  0  200000  65536\n") == [200_000..<265_536])
+        #expect(ShiftedOwners.shiftedRanges(ofMap: "  0  0  4294967295\n") == [])
+    }
+
     @Test func aRecordIsOutdatedOnceItsTaskHasMoved() throws {
         var sides = try Self.shop()
         let record = TakeOverPlan(["shop"], sides).record
