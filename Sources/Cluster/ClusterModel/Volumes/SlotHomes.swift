@@ -48,7 +48,7 @@ extension ServiceSpec {
     public var commonVolumes: [Mount] {
         let named = task.container.mounts.filter { $0.folderName != nil }
         guard !named.isEmpty, case .replicated = mode, labels[SlotHomes.label] != "false",
-            labels[Rebalance.label] == nil || hasDefaultRebalance,
+            labels[Rebalance.label] == nil || hasDefaultRebalance && named.allSatisfy(\.readOnly),
             task.placement.maxReplicasPerNode == 0, task.placement.spread.isEmpty,
             task.predefinedNetwork != .host, !ports.contains(where: { $0.mode == .host }),
             memberGroup == nil, !task.container.runsDatabaseServer,
