@@ -67,9 +67,11 @@ struct HistoryWatch: Sendable {
         return now - problem.began > inheritedAge && !root.hasPrefix(Problem.Kind.nodeDown.name)
     }
 
-    /// Whether a lasting problem needs a new entry: it has a log of its own now, or a failed update was rolled back.
+    /// Whether a lasting problem needs a new entry: it has a log of its own now, a failed update was rolled back, or a
+    /// further standby copy has taken over.
     private static func hasOtherReason(_ problem: HistoryEntry, than open: HistoryEntry) -> Bool {
-        if problem.kind == Problem.Kind.updateFailed.name, problem.summary != open.summary { return true }
+        let isOfEvents = [Problem.Kind.updateFailed.name, Problem.Kind.dataLost.name].contains(problem.kind)
+        if isOfEvents, problem.summary != open.summary { return true }
         return problem.task != nil && (open.task == nil || open.version < problem.version)
     }
 

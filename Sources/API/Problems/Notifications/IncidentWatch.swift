@@ -86,8 +86,9 @@ struct IncidentWatch: Sendable {
             guard let count = sightings[problem.ID]?.count, count >= needed else { continue }
             let former = known[problem.ID]
             if let former, former.endedAt == nil {
-                guard problem.isFailure, !former.isFailure else { continue }
                 var worse = Incident(problem, now: now)
+                let isFurtherLoss = worse.kind == Problem.Kind.dataLost.name && worse.summary != former.summary
+                guard problem.isFailure && !former.isFailure || isFurtherLoss else { continue }
                 (worse.since, worse.relapses, worse.consequences) = (former.since, former.relapses, former.consequences)
                 stored.announce(worse)
             } else if room > 0, !reportedAsOther.contains(problem.ID) {

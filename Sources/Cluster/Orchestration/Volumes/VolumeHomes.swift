@@ -54,7 +54,8 @@ extension ClusterTables {
             }
         }
         // A task that runs without its predecessor's anonymous volume may have data to save when it stops.
-        if !service.dataLosses.isEmpty, task.spec.container.mounts.allSatisfy({ $0.folderName == nil }),
+        if service.dataLosses.contains(where: { $0.dataTime == nil }),
+            task.spec.container.mounts.allSatisfy({ $0.folderName == nil }),
             let last = lastContainer(in: TaskSlot(of: task)), last.status.state == .running,
             let node = last.nodeID.flatMap({ nodes[$0] }), last.isActive ? node.isAvailable : node.isHeard,
             node.satisfies(task.spec.placement)
