@@ -248,9 +248,9 @@ public struct RestorePlanning: Sendable {
         return ["its task also uses \(missing), of which no backup of this moment is found\(advice)"]
     }
 
-    /// Names the complete copies of a lost volume, which are usually newer than any backup.
+    /// Names the complete copies that are kept aside. Those of a lost volume are usually newer than any backup.
     private func copyNotes(of restore: VolumeRestore) -> [String] {
-        guard restore.replacesCopy else { return [] }
+        guard restore.replacesCopy else { return tables.notes(onStandbyCopyOf: restore.name, on: restore.node.id) }
         return tables.nodes.sorted.compactMap { node in
             guard let copy = node.description?.volumes?.named(restore.name)?.copy, copy.stage >= .consistent,
                 let time = copy.dataTime
@@ -385,5 +385,17 @@ public struct RestorePlanning: Sendable {
             }
         }
         return notes
+    }
+}
+
+extension ClusterTables {
+    /// Names the node that keeps its standby copy aside when a restore replaces the volume.
+    func notes(onStandbyCopyOf name: String, on source: NodeID) -> [String] {
+        let standbys = transfers.filter { $0.phase == .standby && $0.source == source && $0.volumes.contains(name) }
+        return standbys.compactMap { standby in
+            guard let target = nodes[standby.target], target.copy(for: standby)?.dataTime != nil else { return nil }
+            return "\(target.hostname) keeps its standby copy of \(name) aside too, until you remove it there: "
+                + "\(Remedy.listClusterVolumes) shows its new name"
+        }
     }
 }

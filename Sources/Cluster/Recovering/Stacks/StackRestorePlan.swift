@@ -208,6 +208,7 @@ public struct StackRestorePlan: Sendable {
         var data = item
         (data.repository, data.snapshot, data.savedAt) = (backup.repository, backup.id, backup.time)
         (data.bytes, data.labels) = (backup.bytes ?? 0, backup.labels)
+        warnings += tables.notes(onStandbyCopyOf: item.name, on: item.node)
         if backup.isLive { warnings.append("\(data.title): its files may have changed while they were backed up") }
         try add(data, source: name(of: data, folder: "restored", volume: "restored"))
     }
