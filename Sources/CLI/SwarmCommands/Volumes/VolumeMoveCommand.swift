@@ -9,7 +9,7 @@ struct VolumeMoveCommand: EngineCommand {
         commandName: "move", abstract: "Move a volume and its tasks to another node",
         discussion: """
             The data is copied while the tasks run. Then they stop, the rest is copied, and they start on the other \
-            node. Volumes that those tasks also use go along. The old copy is deleted once the tasks have run there.
+            node. Volumes that those tasks also use go along. The former node keeps an old copy for a day.
 
             EXAMPLE: swarmctl volume move shop_data n3
             """)
