@@ -1,4 +1,3 @@
-import ClusterModel
 import DockerSchema
 import StackClient
 import SwarmClient
@@ -148,8 +147,9 @@ struct TakeOverPlan {
             } else if mount.ReadOnly != true {
                 notes.append("service \(service.name) writes to \(path) of its node, which is not copied")
                 homes.formUnion(docker.liveTasks(of: service.ID).compactMap(\.NodeID))
+                if ShiftedOwners.overlaps(path, ShiftedOwners.systemFolders) { continue }
                 // Each file that a task has created there has a shifted owner.
-                for node in nodes where docker.machines[node]?.shiftsOwners == true && WrittenStore.mayHoldData(path) {
+                for node in nodes where docker.machines[node]?.shiftsOwners == true {
                     obstacles.append(ShiftedOwners.obstacle("\(path) on \(docker.hostname(node))"))
                 }
             }

@@ -427,12 +427,13 @@ class ShiftedOwners(ComposeCase):
         self.write("site/site.conf", "a setting")
         self.sh(f"install -d -o {owner} -g {owner} -m 700 db", "site")
         db = {"user": "999", "command": ["sh", "-ec", "echo row >>/db/rows; exec sleep 1000000"]}
-        self.up("site", {"db": db | {"volumes": ["./db:/db", "./site.conf:/site.conf"]}})
+        others = ["./site.conf:/site.conf", f"{self.machine.folder}/docker:/watched:ro"]
+        self.up("site", {"db": db | {"volumes": ["./db:/db", *others]}})
         wait("it has written", (self.home / "site/db/rows").exists)
         self.assertNotIn("site.conf", self.refused("--force site", "site/db has owners", "named volume"))
         self.sh("docker compose stop; docker volume create site_db; "
                 "cp -a db/. $(docker volume inspect -f '{{.Mountpoint}}' site_db)", "site")
-        self.up("site", {"db": db | {"volumes": ["db:/db", "./site.conf:/site.conf"]}}, volumes={"db": {}})
+        self.up("site", {"db": db | {"volumes": ["db:/db", *others]}}, volumes={"db": {}})
         self.migrate("--take-over site")
         script = "sh -c 'stat -c %u /db/rows; wc -l </db/rows'"
         self.assertEqual(self.ask(f"swarmctl exec site_db.1 {script}"), ["999", "3"])

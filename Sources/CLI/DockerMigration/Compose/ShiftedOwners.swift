@@ -1,4 +1,3 @@
-import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import LinuxSystem
@@ -10,13 +9,17 @@ import SwarmClient
 struct ShiftedOwners {
     /// The IDs above those of ordinary users, for a container whose map cannot be read.
     private static let subordinateIDs: Range<UInt64> = 65_536..<UInt64(UInt32.max)
+    /// Monitors bind these, and Docker's own folder. The shifted files in them are those of other containers.
+    static let systemFolders: [String] = ["/dev", "/proc", "/run", "/sys", "/var/run"]
 
     /// The machine's IDs that stand for others in the containers.
     private let users: [Range<UInt64>]
     private let groups: [Range<UInt64>]
     private let containers: [Docker.Container]
+    private let dockerFolder: String
 
     init(_ all: [Docker.Container], _ info: Docker.Info) {
+        dockerFolder = info.DockerRootDir
         let isRootless: Bool = info.SecurityOptions.contains("name=rootless")
         containers = all.filter { isRootless || $0.HostConfig.UsernsMode != "host" }
         let process: String? = containers.lazy.compactMap(\.visibleProcess).first
@@ -38,6 +41,12 @@ struct ShiftedOwners {
         }
     }
 
+    /// Whether the path is in one of the folders, or contains one.
+    static func overlaps(_ path: String, _ folders: [String]) -> Bool {
+        let names: [Substring] = path.split(separator: "/")
+        return folders.map { $0.split(separator: "/") }.contains { names.starts(with: $0) || $0.starts(with: names) }
+    }
+
     static func obstacle(_ folder: String) -> String {
         "\(folder) has owners that Docker's user namespace has shifted, so a stack could not use it. Stop its "
             + "containers, copy it into a named volume with `cp -a`, and start them on that volume first"
@@ -47,7 +56,9 @@ struct ShiftedOwners {
     func obstacles(_ machine: MigrationCluster.Machine) async throws -> [String] {
         var paths: Set<String> = []
         for mount in containers.flatMap(\.Mounts) {
-            if mount.mountType == "bind", WrittenStore.mayHoldData(mount.Source) { paths.insert(mount.Source) }
+            if mount.mountType == "bind", !Self.overlaps(mount.Source, Self.systemFolders + [dockerFolder]) {
+                paths.insert(mount.Source)
+            }
             guard let volume = machine.volume(mount.Name ?? ""), !volume.isOwnFolder else { continue }
             paths.insert(volume.Options?["device"].flatMap { $0.hasPrefix("/") ? $0 : nil } ?? mount.Source)
         }
