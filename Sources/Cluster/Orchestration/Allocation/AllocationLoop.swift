@@ -77,6 +77,8 @@ public struct AllocationLoop: CachingLoop {
     /// Writes the outdated records, except for the networks that `batch` changes: those follow in the next run.
     private mutating func recordKnownAddresses(_ tables: ClusterTables, besides batch: ChangeBatch) -> ChangeBatch {
         var records = ChangeBatch()
+        // A cluster's only node has the new view before it starts a task.
+        if tables.nodes.count < 2 { return records }
         let outdated = tables.networks.sorted.filter { !$0.isRemoved && !batch.changes(.network($0.id)) }
             .compactMap { memories[$0.id]?.update(of: $0) }
         if outdated.isEmpty || StoredFeature.refusal(of: [.knownAddress], in: tables) != nil { return records }
