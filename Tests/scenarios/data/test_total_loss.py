@@ -190,7 +190,8 @@ class ReplicasLost(LossCase):
     workers, budget_seconds = 1, 100
 
     def test_each_replica_gets_its_own_data(self) -> None:
-        self.open_shop(db=self.service("own:/data", deploy={"replicas": 2}) | {"x-sticky": True})
+        deploy = {"replicas": 2, "placement": {"max_replicas_per_node": 1}}
+        self.open_shop(db=self.service("own:/data", deploy=deploy) | {"x-sticky": True})
         for slot in "12":
             self.swarmctl("exec", f"shop_db.{slot}", "sh", "-c", f"echo {slot} >/data/orders")
         self.create_kit()

@@ -63,7 +63,11 @@ import Testing
 
     @Test mutating func volumesOfOneNameGetTheirCopiesOnDifferentNodes() throws {
         test = try TransferWorld(nodes: 4)
-        let members = try test.deploy("m") { ($0.mode, $0.labels) = (.replicated(2), [SlotHomes.label: "true"]) }
+        let members = try test.deploy("m") {
+            $0.mode = .replicated(2)
+            $0.labels = [SlotHomes.label: "true"]
+            $0.task.placement.spread = ["node.labels.zone"]
+        }
         test.silent = [2, 3]
         try test.update(members) { $0.task.container.mounts = Self.mounts }
         try test.set(3, .pause)
