@@ -80,7 +80,7 @@ class VolumeLab(Lab):
 
     def kept_aside(self, node, volume):
         found = self.get("/volumes", node, filters={"label": [f"swarm.volume.aside-of={volume}"]})
-        return [kept["Name"] for kept in found["Volumes"] or []]
+        return [kept["Name"] for kept in found["Volumes"] or [] if "swarm.volume.expires" not in kept["Labels"]]
 
     def transfer(self, volume):
         """Returns the volume's move or standby copy, or None. Cancelled ones stay listed for a while, and do not count."""

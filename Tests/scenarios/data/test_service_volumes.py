@@ -68,14 +68,14 @@ class ServiceVolumes(AppCase):
         deploy("three")
         self.assertEqual(rows(), "one\ntwo\nthree\n")
         self.drain(node, "rows_db")
-        # The task takes its volume along, and the former node deletes its copy.
+        # The task takes its volume along, and the former node keeps only an old copy.
         self.becomes(rows, "one\ntwo\nthree\nthree\n")
         successor = self.node_of("rows_db")
         self.assertNotEqual(successor, node)
         self.swarmctl("node", "update", "--availability=active", node)
         self.swarmctl("stack", "rm", "rows")
         self.swarmctl("service", "rm", "busy")
-        self.becomes(lambda: self.volume_names(node, name=["rows_data"]), [])
+        self.becomes(lambda: ["-old-" in name for name in self.volume_names(node, name=["rows_data"])], [True])
         self.swarmctl("volume", "rm", "rows_data", node=successor)
 
     def test_volume_that_the_image_declares_keeps_its_data_across_tasks(self) -> None:

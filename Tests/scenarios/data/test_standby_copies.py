@@ -1,8 +1,10 @@
 """A standby copy follows its volume, and takes over from a node that is cut off."""
 
+import re
 import time
 
 from harness import IMAGE, eventually
+from harness.receiver import Hook, Receivers
 from harness.volumes import CounterCase
 
 # Longer than a lease lasts.
@@ -46,11 +48,20 @@ class StandbyCopies(CounterCase):
         self.until("the copy follows again", lambda: len(self.rows("n3")) > written)
         self.assertEqual(self.containers("n2"), [container])
 
+    def check_loss_is_told(self, hook: Hook) -> None:
+        (moment,) = {task["Status"]["DataTime"][:19] for task in self.tasks(self.service)}
+        told = f"Service {self.service} has gone on with a standby copy of {moment}Z"
+        self.assertRegex(self.swarmctl("status", must_succeed=False).stdout, re.escape(told) + r".*\n.* on node n2")
+        eventually(lambda: self.assertIn(told, self.swarmctl("status", "--since=1h", must_succeed=False).stdout))
+        self.until("the receiver learns the moment", lambda: hook.accepted(told))
+
     def test_a_lost_nodes_task_continues_with_the_copy_and_its_own_data_is_kept_aside(self) -> None:
         keys = {
             "x-disconnect": {"replace-after": "31s"},
             "deploy": {"placement": {"constraints": ["node.role==worker"]}},
         }
+        hook = self.enterContext(Receivers(self.host_address)).hook("losses")
+        self.swarmctl("notify", "add", "losses", hook.url)
         self.start_counter("n2", keys, data={"x-standby": "1s"})
         written = len(self.rows("n2"))
         self.until("the copy follows", lambda: len(self.rows("n3")) > written + 200)
@@ -80,6 +91,7 @@ class StandbyCopies(CounterCase):
         (aside,) = (name for name in self.volumes("n2") if name.startswith(f"{self.data}-aside-"))
         self.assertEqual(self.rows("n2", aside), lost)
         self.assertEqual(self.task().node, "n3")
+        self.check_loss_is_told(hook)
 
         # A drain uses the standby copy, and loses nothing.
         self.swarmctl("node", "update", "--availability=drain", "n3")

@@ -32,6 +32,7 @@ class OrderlyEnds(TakeoverCase):
         self.becomes(self.place, ["n3"])
         self.assertLess(time.monotonic() - ended, LEASE_DURATION, "the copy has waited for the lease")
         self.becomes(self.starts, 2)
+        self.assertNotIn("data-lost", str(self.bed.get("/swarm/problems")), "an orderly end loses nothing")
 
     def test_shutdown(self) -> None:
         self.check_takeover("system", "stop")

@@ -39,12 +39,12 @@ class VolumeMoves(MoveCase):
     def tearDown(self) -> None:
         self.swarmctl("stack", "rm", self.name)
 
-    def test_a_move_under_writes_loses_nothing_and_deletes_the_old_copy(self) -> None:
+    def test_a_move_under_writes_loses_nothing_and_leaves_an_old_copy(self) -> None:
         self.start_counter("n2")
         self.in_data("n2", TREE)
         before, written = self.in_data("n2", LISTING), len(self.rows("n2"))
         self.assertIn(self.log, self.move("n3").output, "it names the volume that goes along")
-        # The old node keeps its data only until the task has run for 10 s, and nothing may use it.
+        # The old node keeps its volume until the task has run for 10 s, and nothing may use it.
         old = len(self.rows("n2"))
         self.assertGreater(old, written)
         wait_for("the old node says that the volume has moved", lambda: "has moved" in self.refused_use("n2"))
@@ -52,7 +52,8 @@ class VolumeMoves(MoveCase):
         self.assertEqual(self.in_data("n3", LISTING), before)
         self.await_writing("n3")
         self.assert_no_gap("n3", old + 1)
-        self.becomes(lambda: self.volumes("n2"), [])
+        self.becomes(lambda: [name.partition("-old-")[1] for name in self.volumes("n2")], ["-old-"] * 2)
+        self.assertEqual(len(self.rows("n2", self.volumes("n2")[0])), old)
 
     def test_two_nodes_are_drained_in_quick_succession_after_a_cancelled_move(self) -> None:
         self.start_counter("n2")

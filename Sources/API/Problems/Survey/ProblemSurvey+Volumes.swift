@@ -20,7 +20,7 @@ extension ProblemSurvey {
         var problem = Problem(
             .dataLost, .warning, of: service, "Service \(name) has gone on without some of its data", since: first.time)
         // The history and the receivers learn of a further loss by the change of the summary.
-        if let last = service.dataLosses.last, last.time == losses.last?.time, let time = last.dataTime {
+        if let time = service.dataLosses.last(where: { $0.time == losses.last?.time })?.dataTime {
             problem.summary = "Service \(name) has gone on with a standby copy of \(time.rfc3339.prefix(19))Z"
         }
         problem.details = losses.map { .open($0.text) }

@@ -63,6 +63,15 @@ private struct NotifiedWorld {
 @Suite struct NotificationTests {
     private let missing = problem("replicas-missing", "web")
 
+    @Test func `A further loss of data is reported while the first is still listed`() throws {
+        var world = try NotifiedWorld()
+        var loss = problem("data-lost", "db")
+        world.survey([loss], times: 10)
+        loss.Summary = "db has gone on with a later standby copy"
+        world.survey([loss], times: 10)
+        #expect(world.told() == "+data-lost +data-lost")
+    }
+
     @Test func `A problem is reported once it lasts, and once it is over`() throws {
         var world = try NotifiedWorld()
         for _ in 0..<3 {

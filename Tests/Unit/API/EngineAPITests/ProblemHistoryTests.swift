@@ -59,6 +59,16 @@ import Testing
         #expect(tables.history.count == 1)
     }
 
+    @Test mutating func `A second takeover has its own entry`() throws {
+        var loss = Self.problem("data-lost/a")
+        try survey([])
+        for summary in ["a copy of 10:00", "a copy of 11:00"] {
+            loss.summary = summary
+            try survey([loss], times: 10)
+        }
+        #expect(tables.history.count == 2)
+    }
+
     @Test mutating func `A second bad release has its own entry`() throws {
         var failed = Self.problem("update-failed/a")
         try survey([])

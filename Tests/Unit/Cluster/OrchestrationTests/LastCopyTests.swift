@@ -109,6 +109,7 @@ import Testing
         try loseSource()
         try test.play(for: 60, step: 20)
         #expect(test.places(db) == [seconds == 400 ? nil : 1])
+        #expect(try test.world.stored(db).dataLosses.map(\.dataTime) == (seconds == 400 ? [] : [dataTime]))
     }
 
     /// The source's present run is 1.
@@ -119,6 +120,7 @@ import Testing
         try test.play(for: 60, step: 20)
         #expect(test.places(db) == [run == 1 ? 1 : nil])
         if run != 1 { #expect(try test.tables.shortfall(of: test.transfer()) == .lastWrites) }
+        #expect(try test.world.stored(db).dataLosses == [])
     }
 
     @Test(arguments: [true, false]) mutating func aRebootLeavesTheVolumeAndOneCopy(hasThirdNode: Bool) throws {
