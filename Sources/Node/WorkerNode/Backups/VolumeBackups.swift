@@ -276,7 +276,8 @@ public final class VolumeBackups: Sendable {
 
     /// Reports first writes to the managers at once, and returns the written volumes without measuring them.
     func reportWritten() async -> [BackupEstimate] {
-        let written = volumes.settled.filter { volumes.described($0, isExact: true)?.data?.isWritten == true }
+        let lasting = volumes.settled.filter { $0.data?.expiresAt == nil }
+        let written = lasting.filter { volumes.described($0, isExact: true)?.data?.isWritten == true }
         await worker.heartbeat()
         return written.map { BackupEstimate(name: $0.name) }
     }
