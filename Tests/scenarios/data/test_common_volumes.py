@@ -61,6 +61,12 @@ class ReplicasOnOneVolume(ReplicaCase):
         self.assert_all_see_it(home, 3)
         self.fails_with("stay with their volumes", self.swarmctl, "service", "rebalance", self.web)
 
+    def test_a_command_before_a_deployment_writes_to_their_volume(self) -> None:
+        self.up(2)
+        home = self.places()[0]
+        self.up(2, environment={"V": "2"}, **{"x-pre-deploy": "touch /uploads/photo"})
+        self.assert_all_see_it(home, 2)
+
     def test_a_replica_without_room_waits_and_names_the_ways_on(self) -> None:
         memory = self.bed.get("/nodes")[0]["Description"]["Resources"]["MemoryBytes"]
         self.up(1, {"resources": {"reservations": {"memory": str(memory * 6 // 10)}}})

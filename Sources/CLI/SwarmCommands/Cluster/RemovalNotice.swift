@@ -139,8 +139,10 @@ enum RemovalNotice {
             tasks.filter { $0.Status.cause == .volumeNodeUnavailable && $0.Status.causeSubject == node }.compactMap(
                 \.ServiceID))
         let present = Set(tasks.filter { $0.NodeID == id }.compactMap(\.ServiceID))
-        let tied = services.filter {
-            waiting.contains($0.ID) || present.contains($0.ID) && $0.volumeTie(keepers) == .firm
+        let elsewhere = Set(tasks.filter { $0.NodeID != id }.compactMap(\.ServiceID))
+        let tied = services.filter { service in
+            let tie = present.contains(service.ID) ? service.volumeTie(keepers) : .none
+            return waiting.contains(service.ID) || tie == .firm || tie == .preferred && !elsewhere.contains(service.ID)
         }
         let names = Set(tied.map { $0.Spec.Name ?? $0.ID }).subtracting(covered).sorted()
         lines += fates(of: names, losing: lost, on: node, others: list.Volumes.filter { $0.NodeID != id })

@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 
 /// The services whose only task mounts files of its node, for one scheduling round. Those of a stack that are joined by
-/// such files, also through others, prefer one node.
+/// such files, also through others, prefer one node. Replicas that stay together count as one task.
 struct SharingServices {
     private struct Member {
         let service: Service
@@ -25,7 +25,9 @@ struct SharingServices {
             for volume in node.volumes where volume.isMounted { shares.insert(volume.name) }
         }
         for service in tables.services.sorted {
-            guard var files = SharedFiles(of: service.spec) else { continue }
+            var spec = service.spec
+            if tables.keepsTogether(service) { spec.mode = .replicated(1) }
+            guard var files = SharedFiles(of: spec) else { continue }
             files.volumes.subtract(shares)
             members[service.spec.task.stack, default: []].append(
                 Member(service: service, files: files, label: SharingGroup(labels: service.spec.labels)))
