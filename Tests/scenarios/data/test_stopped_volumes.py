@@ -16,7 +16,7 @@ class StoppedVolumes(LabCase):
         self.swarmctl("exec", f"{self.name}_db.1", "sh", "-c", "echo kept >/data/row")
         self.swarmctl("stack", "stop", self.name)
         removal = ("volume", "rm", f"{self.name}_data")
-        eventually(lambda: self.fails_with(f"in use by {self.name}_db, stopped", self.docker, *removal, node="n2"))
+        self.fails_with(f"in use by {self.name}_db, stopped", self.docker, *removal, node="n2")
         self.swarmctl("volume", "create", "other", node="n2")
         self.swarmctl("volume", "rm", "other", node="n2")
 

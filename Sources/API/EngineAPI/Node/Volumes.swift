@@ -78,10 +78,10 @@ enum VolumeRoute: SubjectRoute {
 }
 
 extension EngineAPI {
-    /// A stopped or sleeping service has no container that would protect its volume.
+    /// A stopped or sleeping service has no running container that would protect its volume.
     fileprivate func refuseIfStoppedServicesUse(_ name: String) async throws {
-        // The removal itself reports a volume that is missing or in use.
-        guard let volume: VolumeRecord = try? await volumes.inspect(name), volume.users == 0 else { return }
+        // The removal itself reports a missing volume.
+        guard let volume: VolumeRecord = try? await volumes.inspect(name) else { return }
         let remedy: String = "To delete its data anyway, add --force"
         let users: [String]
         do {
