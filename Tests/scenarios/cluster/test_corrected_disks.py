@@ -7,6 +7,9 @@ from typing import Any
 from harness import IMAGE, LabCase
 from harness.disks import STATE, replace_disk
 
+# The file system gives back some blocks when it writes its cache.
+FILL = "for round in 1 2 3; do yes >>/app.log; sync; done; ! echo >/app.log.1"
+
 
 @unittest.skipUnless(shutil.which("mkfs.ext4"), "there is no mkfs.ext4: make test-deps")
 class CorrectedDisks(LabCase):
@@ -34,8 +37,9 @@ class CorrectedDisks(LabCase):
         self.deploy(self.file("first"))
         for key in ("jobs", "web"):
             with self.subTest(key):
-                self.swarmctl("exec", f"{self.name}_{key}.1", "sh", "-c", "! cat /dev/zero >/app.log; sync")
-                self.assertLess(self.free_mebibytes(), 2)
+                self.becomes(lambda: len(self.bed.get("/containers/json")), 2)
+                self.swarmctl("exec", f"{self.name}_{key}.1", "sh", "-c", FILL)
+                self.assertEqual(self.free_mebibytes(), 0)
                 self.deploy(self.file(key))
-                self.assertGreater(self.free_mebibytes(), 100)
+                self.becomes(lambda: self.free_mebibytes() > 100, True)
                 self.assertEqual(self.page(), "hello")
