@@ -430,7 +430,8 @@ class ShiftedOwners(ComposeCase):
         others = ["./site.conf:/site.conf", f"{self.machine.folder}/docker:/watched:ro"]
         self.up("site", {"db": db | {"volumes": ["./db:/db", *others]}})
         wait("it has written", (self.home / "site/db/rows").exists)
-        self.assertNotIn("site.conf", self.refused("--force site", "site/db has owners", "named volume"))
+        # The plan and the take-over each name one folder.
+        self.assertEqual(self.refused("--force site", "site/db has owners", "named volume").count("has owners"), 2)
         self.sh("docker compose stop; docker volume create site_db; "
                 "cp -a db/. $(docker volume inspect -f '{{.Mountpoint}}' site_db)", "site")
         self.up("site", {"db": db | {"volumes": ["db:/db", *others]}}, volumes={"db": {}})

@@ -17,7 +17,7 @@ extension EngineClient {
         var files: OwnFiles = OwnFiles()
         guard container.SizeRw ?? .max > OwnFiles.noticeBytes else { return files }
         let changes: [Docker.FileChange] = try await get(["containers", name, "changes"], [("size", "1")]) ?? []
-        let targets: [String] = container.Mounts.map(\.Destination.plainPath)
+        let targets: [String] = container.Mounts.map(\.Destination.plainPath) + container.visibleMountPoints
         let root: String? = container.visibleRoot
         let created: Timestamp = Timestamp(rfc3339: container.Created) ?? .zero
         for change in changes where OwnFiles.counts(change.Path, besides: targets) {
@@ -69,12 +69,22 @@ extension Docker.PathStatus {
 extension Docker.Container {
     /// The folder of its first process in /proc; nil unless that process runs on this machine.
     package var visibleProcess: String? {
-        let folder: String = "/proc/\(State.Pid)"
+        mountTable == nil ? nil : "/proc/\(State.Pid)"
+    }
+
+    private var mountTable: String? {
+        let table: String? = try? String(contentsOfFile: "/proc/\(State.Pid)/mountinfo", encoding: .utf8)
         // The sources of its generated files, such as /etc/hosts, have the container's ID in their path.
-        guard State.Pid > 0, let mounts = try? String(contentsOfFile: folder + "/mountinfo", encoding: .utf8) else {
-            return nil
+        return table?.contains("/\(Id)/") == true ? table : nil
+    }
+
+    /// Includes those that the runtime adds, such as Docker's init and a GPU's libraries.
+    fileprivate var visibleMountPoints: [String] {
+        let lines: [Substring] = mountTable?.split(separator: "\n") ?? []
+        return lines.compactMap { (line: Substring) -> String? in
+            let fields: [Substring] = line.split(separator: " ")
+            return fields.count > 4 && fields[4] != "/" ? String(fields[4]) : nil
         }
-        return mounts.contains("/\(Id)/") ? folder : nil
     }
 
     fileprivate var visibleRoot: String? { visibleProcess.map { $0 + "/root" } }
