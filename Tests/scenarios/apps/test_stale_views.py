@@ -3,6 +3,7 @@
 from typing import Any
 
 from harness import IMAGE, LabCase, eventually
+from harness.commands import Fault
 
 
 class StaleViews(LabCase):
@@ -27,7 +28,7 @@ class StaleViews(LabCase):
     def shop_at_n2(self) -> str:
         try:
             return self.bed.request("n2", self.port, "/", seconds=0.5).body.strip()
-        except OSError:
+        except Fault:
             return "no answer"
 
     def test_an_address_goes_to_no_other_service_while_a_node_knows_it(self) -> None:
