@@ -117,7 +117,7 @@ package enum DrainNotice {
                 "\(names(services.filter { $0.ID == move.ServiceID })) (\(move.Volumes.joined(separator: ", ")))"
             }
             lines.append(
-                "moving with their volumes, and restarted once those are copied: \(texts.sorted().joined(separator: ", ")). "
+                "moving with their volumes, and restarted once those are copied: \(Set(texts).sorted().joined(separator: ", ")). "
                     + "Keep the node up until `swarmctl volume ls --cluster` shows them elsewhere; "
                     + "if no node can take one, its task stops")
         }

@@ -93,7 +93,9 @@ extension ClusterTables {
         }
         var text = "its volumes are on node \(home.hostname), which \(obstacle)"
         if home.status.state == .ready { text += "; \(wayOn(for: task, from: home))" }
-        if home.status.state != .ready, services[task.serviceID]?.volumeBindings.isEmpty == false {
+        if home.status.state != .ready, let service = services[task.serviceID], !service.volumeBindings.isEmpty,
+            service.spec.localVolumeTie == .firm
+        {
             text += "; \(Remedy.useVolume(task.serviceName)) lists the data that it can continue with"
         }
         if services[task.serviceID]?.spec.standbyInterval != nil {
