@@ -20,6 +20,7 @@ class WrittenFolders(DiskCase):
 
     def begin_on_n2(self, **services: dict[str, Any]) -> None:
         self.set("n1", "pause")
+        self.set("n2", "active")
         self.deploy({"services": services, "volumes": {"v": {}}})
         self.set("n1", "active")
 
@@ -73,7 +74,6 @@ class WrittenFolders(DiskCase):
             both=self.checkout("both", f"{COUNT}; echo kept >>/v/row", "v:/v", **STICKY),
         )
         self.on("n2", "touch", self.disk / "web/upload")
-        self.addCleanup(self.set, "n2", "active")
         notice = self.swarmctl("node", "drain", "n2").stderr
         self.assertIn(f"{self.name}_proxy stops: no other node has {self.disk}/proxy.conf", notice)
         for key in ("web", "pair", "both"):
