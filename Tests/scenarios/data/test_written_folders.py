@@ -58,7 +58,7 @@ class WrittenFolders(DiskCase):
             self.says(key, "on node n1 differs")
         self.follow_advice("logs")
         for key in ("vault", "file"):
-            self.copy(key, "n1", "--format=posix")
+            self.copy(key, "n1")
         moved = ("logs", "vault", "reader", "file")
         self.becomes(lambda: [self.places(key) for key in moved], [["n1"]] * 4)
         self.becomes(lambda: [self.starts(key) for key in moved], [1, 2, 2, 2])

@@ -251,12 +251,6 @@ extension ProblemSurvey {
                 Docker.Remedy(
                     "Start it without its data", .releaseFolder, service.spec.name, waiting.status.causeSubject ?? ""))
         }
-        if let stayer = gaps.first(where: { $0.lostNode != nil && $0.lostNode == $0.task.nodeID })?.task,
-            let home = stayer.nodeID.flatMap({ tables.nodes[$0] }), tables.sticksOnlyToFolders(stayer, on: home)
-        {
-            problem.remedies.append(
-                Docker.Remedy("Start it without its data", .releaseFolder, service.spec.name, home.hostname))
-        }
         if gaps.contains(where: { $0.task.desiredState <= .running && $0.task.status.state.isTerminal }) {
             problem.remedies.append(
                 Docker.Remedy("Start it again", .restartService, service.spec.name))
@@ -400,7 +394,8 @@ extension ProblemSurvey {
         if !task.status.error.isEmpty { return tables.advisedError(of: task) }
         if task.status.state == .complete { return "its program exited with 0" }
         if let node = downNode(task.nodeID) {
-            return "it is on \(tables.shownName(of: node.id)), and may still run there"
+            let text = "it is on \(tables.shownName(of: node.id)), and may still run there"
+            return tables.sticksOnlyToFolders(task, on: node) ? "\(text); \(tables.wayOn(for: task, from: node))" : text
         }
         return "its state is \(task.status.state.name)"
     }

@@ -51,12 +51,13 @@ enum MajorityNotice {
                 return sum + max(0, member.wantedReplicas - max(0, staying))
             }
             let name = service.Spec.Name ?? service.ID
+            // ``DrainNotice`` names a service whose tasks are all on one node.
+            let isOnOneNode = leaving.count >= wanted && Set(leaving.map(\.NodeID)).count == 1
+            if isOnOneNode, service.writesOnlyToBinds { continue }
             if hasBudgets, let budget = service.disruptionBudget, away > budget {
                 delayed.append("\(name) (\(budget) of \(wanted))")
                 continue
             }
-            // ``DrainNotice`` names a service whose tasks are all on one node.
-            let isOnOneNode = leaving.count >= wanted && Set(leaving.map(\.NodeID)).count == 1
             let startsFirst = service.Spec.UpdateConfig?.Order == "start-first" && service.volumeTie([]) != .firm
             if away * 2 > wanted, !isOnOneNode, !startsFirst { weakened.append("\(name) (\(away) of \(wanted))") }
         }
@@ -81,6 +82,12 @@ enum MajorityNotice {
 
 extension Docker.Service {
     fileprivate var wantedReplicas: Int { Int(clamping: Spec.Mode?.Replicated?.Replicas ?? 0) }
+
+    fileprivate var writesOnlyToBinds: Bool {
+        let mounts = Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
+        return mounts.contains { $0.mountType == "bind" && $0.ReadOnly != true }
+            && !mounts.contains { $0.mountType == "volume" }
+    }
 
     /// The services of its ``MemberGroup``, or only itself.
     fileprivate func members(among services: [Docker.Service]) -> [Docker.Service] {

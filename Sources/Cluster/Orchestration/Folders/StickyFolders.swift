@@ -36,8 +36,17 @@ extension ClusterTables {
         }
     }
 
+    /// Whether all replicas write to folders of the task's node. A drain stops them together, because one that ran on
+    /// would outdate the copy with which the others go on.
+    func sharesStickyFolders(_ task: ClusterTask) -> Bool {
+        guard let service = services[task.serviceID], service.spec.memberGroup == nil,
+            let home = task.nodeID.flatMap({ nodes[$0] }), sticksOnlyToFolders(task, on: home)
+        else { return false }
+        return !followsCopies(task) && Set(service.homes.values) == [home.id]
+    }
+
     /// The commands that take a task from its home to another node.
-    func wayOn(for task: ClusterTask, from home: Node) -> String {
+    public func wayOn(for task: ClusterTask, from home: Node) -> String {
         guard let spec = services[task.serviceID]?.spec else { return "" }
         let release = Remedy.releaseFolder(spec.name, home.hostname)
         let needs = PathNeed.all(of: task.spec.container, in: spec)

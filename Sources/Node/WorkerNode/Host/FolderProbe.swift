@@ -107,7 +107,8 @@ final class FolderProbe: Sendable {
         } else {
             let isFolder = status.st_mode & S_IFMT == S_IFDIR
             if isFolder, !hasFiles(path, &budget) { state.content = .empty }
-            let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ status.st_mtim.tv_nsec
+            // Many programs that copy a file keep only the seconds of its time.
+            let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ (isFolder ? status.st_mtim.tv_nsec : 0)
             let mark = isFolder ? UInt64(status.st_ino) : UInt64(truncatingIfNeeded: status.st_size)
             state.stamp = UInt64(truncatingIfNeeded: time) ^ mark.byteSwapped
             state.isFile = status.st_mode & S_IFMT == S_IFREG
