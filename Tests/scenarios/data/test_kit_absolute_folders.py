@@ -75,3 +75,19 @@ class AbsoluteFoldersOfAnEarlierKit(FolderCase):
         self.execute(*client, "kit", "disable")
         self.create()
         self.assertEqual(self.uploaded(), {"data", "private", "later"})
+
+
+@slow
+class FolderThatLeftItsStack(FolderCase):
+    budget_seconds = 120
+
+    def test_a_recovery_does_not_deny_its_backups(self) -> None:
+        self.write("project/data/inner/file", "rows")
+        self.release({"app": writer("true", "./data:/data")})
+        self.create()
+        self.release({"app": writer("true", "./data/inner:/inner")}, "--allow-loss")
+        self.swarmctl("kit", "backup")
+        self.lose_all()
+        plan = self.restore("--dry-run").output
+        self.assertNotIn("has no backup", plan)
+        self.assertIn("project/data is not restored, as this state does not use it; its last backup is", plan)

@@ -48,8 +48,8 @@ public struct RecoverySelection: Sendable {
                             + "\(Remedy.restoreVolume("NODE//PATH"))")
                     continue
                 }
-                if !isRestorable(source.data), source.data.services.isEmpty, let last = all.last {
-                    warnings.append(Self.warning(aboutUnused: source.data.title, last))
+                if !isRestorable(source.data), let last = all.last {
+                    warnings.append(warning(aboutUnrestorable: source.data, last))
                     continue
                 }
                 let policy = tables.nodes[source.data.node].flatMap { tables.backupPolicy(of: name, on: $0) }
@@ -68,6 +68,15 @@ public struct RecoverySelection: Sendable {
 
     private static func warning(aboutUnused name: String, _ last: StoredBackup) -> String {
         "\(name) is not restored, as this state does not use it; its last backup is \(last.summary)"
+    }
+
+    private func warning(aboutUnrestorable item: LostData, _ last: StoredBackup) -> String {
+        let isBound: Bool = tables.specs(using: item).contains { spec in
+            spec.task.container.mounts.contains { $0.boundPath?.plainPath == item.name }
+        }
+        guard isBound else { return Self.warning(aboutUnused: item.title, last) }
+        return "\(item.title) is not restored, as the kit of this state does not cover it; its last backup is "
+            + last.summary + tables.outlook(without: item)
     }
 
     private func covered(_ item: LostData) -> CoveredData? { coverage[item.node]?.first { $0.name == item.name } }
