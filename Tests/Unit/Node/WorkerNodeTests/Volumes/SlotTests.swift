@@ -251,6 +251,26 @@ import Testing
         #expect(File.exists(data + "/file") == (reason != "no manager answers"))
     }
 
+    @Test func theAbandonedVolumeOfADatabaseOutlastsItsWeek() async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        var slot = Self.slot
+        slot.target = "/var/lib/mysql"
+        let request = VolumeRequest(
+            name: "of-a", target: slot.target, isAnonymous: true,
+            inheritance: VolumeInheritance(slot: slot, startsAfterFormer: true))
+        _ = try await volumes.claim([request], for: .task("shop_db.1.a"))
+        _ = try await volumes.mount(for: id("a"))
+        try await volumes.awaitHandover(to: id("a"))
+        try fixture.write("row", to: fixture.data("of-a") + "/file")
+        await volumes.unmount(for: id("a"))
+        try await volumes.release(id("a"), isSlotGone: true)
+        let time = timespec(tv_sec: Int(Clock.wallTime.nanoseconds / 1_000_000_000) - 8 * 86_400, tv_nsec: 0)
+        #expect(utimensat(AT_FDCWD, "\(fixture.folder)/volumes/of-a/abandoned", [time, time], 0) == 0)
+        try await volumes.removeAbandoned { [] }
+        #expect(File.exists(fixture.data("of-a") + "/file"))
+    }
+
     @Test func aSlotGetsTheVolumeOfAnEarlierVersionsTask() async throws {
         let fixture = try Fixture()
         var volumes = try fixture.start()
