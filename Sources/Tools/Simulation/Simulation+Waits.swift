@@ -268,9 +268,11 @@ extension Simulation {
         {
             return nil
         }
+        // The source may have got a lease without a grantor, although its acknowledgement has not arrived.
+        let isQuick = isLeased && leases.allSatisfy { $0.grantor != nil }
         coverage.note(.takeoverAwaited)
         return WaitChecker.Wait(
             subject: "the takeover of \(transfer.volumes) by node \(target.id)", text: transfer.fault, reason: nil,
-            limit: isLeased ? Self.leasedTakeover : Self.unleasedTakeover)
+            limit: isQuick ? Self.leasedTakeover : Self.unleasedTakeover)
     }
 }
