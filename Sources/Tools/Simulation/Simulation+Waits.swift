@@ -140,6 +140,11 @@ extension Simulation {
             folder.isAnonymous ? folder.volume.service != task.serviceID : folder.volume.name != mount.name
         }
         if isRenamed, !choices.contains(where: { $0.target == mount.target }) { return .renamed }
+        // A restore has brought back the question about a renamed service, which an operator answered after the backup.
+        let isAskedAgain = tables.services[task.serviceID]?.volumeBindings.contains {
+            $0.slot == task.slot && $0.kind == .proposed && $0.restore != nil
+        }
+        if isAskedAgain == true { return .restored }
         let namesakes = places.filter { place in
             place.folder.isOriginal && latest.contains { $0.folder.content.origin == place.folder.content.origin }
         }
