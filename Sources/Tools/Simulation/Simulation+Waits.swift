@@ -134,6 +134,12 @@ extension Simulation {
             if isUnsettled { return .nodeAway }
         }
         if latest.isEmpty { return isMissed(mount, by: task, besides: places, tables) ? .dataMissing : nil }
+        // A task that is slow to stop keeps a volume in its place, although a copy on a removed node has taken it over.
+        let isReplaced = tables.transfers.contains { transfer in
+            transfer.phase == .takenOver && tables.nodes[transfer.target] == nil
+                && latest.contains { $0.node == transfer.source && transfer.volumes.contains($0.folder.volume.name) }
+        }
+        if isReplaced { return .dataMissing }
         if isChoiceLost(at: mount, of: task, besides: latest, tables) { return .dataMissing }
         if latest.contains(where: \.folder.isFromSnapshot) { return .dataMissing }
         let isRenamed = latest.contains { _, folder in
