@@ -89,6 +89,12 @@ extension TransferPass {
         var next = transfer.with("")
         next.slots = group.slots
         if group.volumes != transfer.volumes {
+            // Two moves of the same volumes would each take the tasks for their own.
+            let others = transfers.filter { $0.id != transfer.id && $0.source == source.id && $0.phase.isMoving }
+            if let name = others.flatMap(\.volumes).first(where: group.volumes.contains) {
+                return transfer.cancelled(
+                    "the tasks began to use the volume \(name), whose move takes this one along", at: now)
+            }
             // The target's copies are the base for those of the new transfer.
             (next.id, next.volumes) = (TransferID(using: &random), group.volumes)
             return next

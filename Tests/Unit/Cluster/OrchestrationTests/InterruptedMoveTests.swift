@@ -104,6 +104,18 @@ import Testing
         #expect(test.originals().contains(1))
     }
 
+    @Test mutating func `Two moves become one when a task begins to use the volumes of both`() throws {
+        for node in [1, 2] { try test.set(node, .pause) }
+        let db = try test.deploy()
+        try test.deploy("archiver", [TransferWorld.mount("wal")])
+        try test.set(1, .active)
+        test.copyLimit = .partial
+        for name in ["data", "wal"] { try test.move(name, from: 0, to: 1) }
+        try test.update(db) { $0.task.container.mounts.append(TransferWorld.mount("wal")) }
+        try test.play(for: 5)
+        #expect(test.tables.transfers.filter(\.phase.isMoving).map(\.volumes) == [["data", "wal"]])
+    }
+
     @Test mutating func `A successor is stopped although the cancelling leader's clock is behind`() throws {
         let members = try test.deploy("m", [TransferWorld.mount("data-{{.Task.Slot}}")]) { $0.mode = .replicated(2) }
         try test.move("data-1", from: 0, to: 2)
