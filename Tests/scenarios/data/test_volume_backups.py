@@ -102,8 +102,10 @@ class VolumeBackups(VolumeBackupCase):
         self.becomes(marks, ["later", "later"])
         self.swarmctl("service", "scale", "safe=0")
         self.await_no_task()
-        self.swarmctl("volume", "restore", "safe")
+        self.await_volume_list("standby on n1, as of")
+        self.assertIn("n1 keeps its standby copy of safe aside too", self.swarmctl("volume", "restore", "safe").stderr)
         self.becomes(marks, ["saved", "saved"], seconds=30)
+        self.assertEqual(self.mark("n1", "safe-aside-*"), "later")
         self.swarmctl("service", "rm", "safe")
 
     def test_a_tasks_volumes_are_backed_up_and_restored_at_one_moment(self) -> None:
