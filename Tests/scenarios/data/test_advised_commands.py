@@ -153,14 +153,15 @@ class AdvisedCommands(LabCase):
         self.swarmctl("service", "update", "--force", self.db)
         self.works()
 
-    def test_drain_names_the_risk_of_start_first(self) -> None:
+    def test_drain_of_the_only_node_advises_no_other_order(self) -> None:
         (self.folder / "share").mkdir()
         options = {"type": "none", "o": "bind", "device": str(self.folder / "share")}
         self.begin(NAMED, services={"db": NAMED, "web": WEB}, volumes={"data": {"driver_opts": options}})
         text = self.said("node", "update", "--availability=drain", "n1")
         self.becomes(lambda: self.tasks(self.db), [])
         self.swarmctl("node", "activate", "n1")
-        self.assertIn(f"can damage the data of {self.db})", text)
+        self.assertIn(f"service {self.db} stops: no other node takes tasks", text)
+        self.assertNotIn("start-first", text)
         self.works()
 
     def test_kit_and_shipped_files(self) -> None:

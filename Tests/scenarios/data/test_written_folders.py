@@ -21,7 +21,8 @@ class WrittenFolders(DiskCase):
     def begin_on_n2(self, **services: dict[str, Any]) -> None:
         self.set("n1", "pause")
         self.set("n2", "active")
-        self.deploy({"services": services, "volumes": {"v": {}}})
+        share = {"driver_opts": {"type": "none", "o": "bind", "device": str(self.folder / "shared")}}
+        self.deploy({"services": services, "volumes": {"v": {}, "share": share}})
         self.set("n1", "active")
 
     def test_a_drain_names_and_holds_only_the_writers(self) -> None:
@@ -41,6 +42,7 @@ class WrittenFolders(DiskCase):
             "config": self.checkout("config", "cat /d/settings"),
             "cache": self.checkout("cache", **{"x-sticky": False}),
             "shared": service(f"{self.folder}/shared:/d", script=COUNT),
+            "mounted": service("share:/d"),
         }
         saver = self.checkout("saver", f"trap '{COUNT}; exit' TERM; sleep 1d & wait")
         self.begin_on_n2(**held, **free, saver=saver)
@@ -50,10 +52,11 @@ class WrittenFolders(DiskCase):
         asked = self.execute("script", "-qec", drain, "/dev/null", input="n\n", must_succeed=False)
         self.assertIn("Drain anyway?", asked.output)
         self.assertEqual({key for key in held | free if f"{self.name}_{key} stops: " in asked.output}, set(held))
+        self.assertRegex(asked.output, f"can damage the data of .*{self.name}_mounted")
         self.assertEqual(self.bed.get("/nodes/n2")["Spec"]["Availability"], "active")
 
         self.drain("n2")
-        self.becomes(lambda: [self.places(key) for key in free], [["n1"]] * 3)
+        self.becomes(lambda: [self.places(key) for key in free], [["n1"]] * 4)
         for key in (*held, "saver"):
             self.says(key, "on node n1 differs")
         self.follow_advice("logs")
