@@ -6,12 +6,12 @@ from typing import Any
 from bound_folders import COUNT, DiskCase
 from replica_data import service
 
+from harness import releases, slow
+
 STICKY = {"x-sticky": True}
 
 
-class WrittenFolders(DiskCase):
-    budget_seconds = 120
-
+class CheckoutCase(DiskCase):
     def checkout(self, name: str, script: str = COUNT, *others: str, **keys: Any) -> dict[str, Any]:
         """A service whose folder has a tracked file on each node."""
         for node in self.nodes:
@@ -24,6 +24,10 @@ class WrittenFolders(DiskCase):
         share = {"driver_opts": {"type": "none", "o": "bind", "device": str(self.folder / "shared")}}
         self.deploy({"services": services, "volumes": {"v": {}, "share": share}})
         self.set("n1", "active")
+
+
+class WrittenFolders(CheckoutCase):
+    budget_seconds = 120
 
     def test_a_drain_names_and_holds_only_the_writers(self) -> None:
         self.write("shared/log", "")
@@ -109,3 +113,58 @@ class WrittenFolders(DiskCase):
             self.assertNotIn("n1", self.places(key))
             self.swarmctl("volume", "release", f"{self.name}_{key}", "n2")
             self.assertEqual((self.places(key), self.starts(key)), (["n1"], 1))
+
+
+@slow
+class WrittenFoldersBesideVolumes(CheckoutCase):
+    budget_seconds = 200
+
+    def test_a_volume_moves_unless_a_written_folder_holds_its_task(self) -> None:
+        services = {
+            "config": self.checkout("config", "touch /v/row", "a:/v"),
+            "standby": self.checkout("standby", f"{COUNT}; touch /v/row", "b:/v"),
+            "logs": self.checkout("logs", f"{COUNT}; touch /v/row", "c:/v"),
+        }
+        self.set("n1", "pause")
+        self.deploy({"services": services, "volumes": {"a": {}, "b": {"x-standby": "10s"}, "c": {}}})
+        self.set("n1", "active")
+        notice = self.swarmctl("node", "drain", "n2").stderr
+        self.assertEqual([key for key in services if f"{self.name}_{key} stops: " in notice], ["logs"])
+        self.becomes(lambda: [self.places(key) for key in services], [["n1"], ["n1"], []])
+        self.says("logs", "its volumes are on node n2")
+        self.swarmctl("volume", "release", "-d", f"{self.name}_logs", "n2")
+        self.swarmctl("volume", "move", f"{self.name}_c", "n1")
+        self.becomes(lambda: self.places("logs"), ["n1"])
+
+
+@slow
+class WrittenFoldersThroughAnUpgrade(CheckoutCase):
+    budget_seconds = 200
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.9.0")
+        super().setUpClass()
+
+    def test_writes_before_and_after_the_upgrade_hold_their_tasks(self) -> None:
+        def ids() -> list[str]:
+            return [task["ID"] for key in services for task in self.tasks(f"{self.name}_{key}")]
+
+        def is_old(node: str) -> bool:
+            return self.bed.get(f"/nodes/{node}")["Description"]["Engine"]["EngineVersion"] == "0.9.0"
+
+        services = {"before": self.checkout("before")} | {key: self.checkout(key, "true") for key in ("after", "never")}
+        self.begin_on_n2(**services)
+        before = ids()
+        for node in ("n2", "n1"):
+            self.kill(node)
+            programs = (f"--{name}={self.current / name}" for name in ("swarmd", "container-init"))
+            self.bed.control("start", *programs, node)
+            self.becomes(lambda node=node: is_old(node), False)
+            self.bed.wait_for_nodes()
+        self.assertEqual(ids(), before)
+        self.swarmctl("exec", f"{self.name}_after.1", "sh", "-c", COUNT)
+        self.drain("n2")
+        self.becomes(lambda: self.places("never"), ["n1"])
+        for key in ("before", "after"):
+            self.says(key, "on node n1 differs")
