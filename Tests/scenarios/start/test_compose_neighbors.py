@@ -1,7 +1,11 @@
 """`init` and deployments name the Compose projects on their machine."""
 
+import json
 import socket
+import socketserver
 import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 
@@ -97,6 +101,34 @@ class ComposeNeighbors(LabCase):
         self.assertNotIn("Compose project", self.execute(*others).output)
         self.file(ports=[f"{self.port}:80"])
         self.assertIn(f"{old} holds port {self.port}/tcp", self.swarmctl(*words, "--allow-shared-volumes").stderr)
+
+    def test_a_container_whose_ports_are_null_hides_no_project(self) -> None:
+        """Docker 28 answers so for a container without ports."""
+        old = f"{self.name}-db-1"
+        self.file()
+        labels = {"com.docker.compose.project": self.name, "com.docker.compose.service": "db"}
+        mount = {"Type": "volume", "Name": f"{self.name}_data", "Source": "", "Destination": "/data"}
+        container = {
+            "Id": "1", "Names": [f"/{old}"], "Image": IMAGE, "ImageID": "", "Command": "", "Created": 1,
+            "Labels": labels, "State": "running", "Status": "Up", "HostConfig": {},
+            "NetworkSettings": {"Networks": {}}, "Mounts": [mount | {"Mode": "", "RW": True, "Propagation": ""}],
+        }
+
+        class Docker(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                body = json.dumps([container] if "containers" in self.path else {"Volumes": []}).encode()
+                self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+        path = self.folder / "docker.sock"
+        docker = self.enterContext(socketserver.UnixStreamServer(str(path), Docker))
+        threading.Thread(target=docker.serve_forever, daemon=True).start()
+        self.addCleanup(docker.shutdown)
+        self.docker_is_at(path)
+        loss = f"the stack does not get the data in volume {self.name}_data"
+        container["Ports"] = []
+        self.fails_with(loss, self.up)
+        container["Ports"] = None
+        self.fails_with(loss, self.up)
 
     def test_a_stopped_docker_is_not_woken_and_one_that_hangs_is_not_awaited(self) -> None:
         self.file()

@@ -36,6 +36,6 @@ enum DockerNeighbor {
         var request = HTTPClientRequest(url: "http+unix://%2Frun%2Fdocker.sock/\(path)")
         request.headers.add(name: "Host", value: "localhost")
         let body = try await client.execute(request, deadline: .distantFuture).body.collect(upTo: answerBytes)
-        return try DockerJSON.decode(Answer.self, from: Array(body.readableBytesView))
+        return try DockerJSON.decode(Answer.self, answer: Array(body.readableBytesView))
     }
 }
