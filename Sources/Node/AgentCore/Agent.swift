@@ -394,6 +394,8 @@ public struct Agent: Sendable {
         guard let record = records[id], record.phase == .running else { return [] }
         let isPreparing = exitCode != 0 && mayPrepareData(record)
         health[id]?.onResult(exitCode: exitCode, mayPrepareData: isPreparing, now: now)
+        // No scan sees a server in the host's network, or at a Unix socket.
+        if exitCode == 0, health[id]?.hasExcuseLeft == false { records[id]?.hasListened = true }
         if health[id]?.isLate == true { return onFindings(id, .lateStart) }
         guard let state = health[id]?.state, var container = record.status.container, container.health != state else {
             return []

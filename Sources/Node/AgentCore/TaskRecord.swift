@@ -36,7 +36,7 @@ public struct TaskRecord: Hashable, Sendable {
     var sharesSlotVolume = false
     /// The task is reported as ready, but gets its container only after its predecessor's end. Not saved either.
     var isDeferred = false
-    /// A scan has found a port that shows the program to be past the preparation of its data. Not saved either.
+    /// A port, or a check that passes after the time for it, shows that the program has prepared its data. Not saved.
     var hasListened: Bool = false
     enum ServerSearch { case due, underWay, foundNone }
     var serverSearch = ServerSearch.due

@@ -79,6 +79,15 @@ import Testing
         #expect(agent[task.id]?.status.findings.contains(.killedSetUp) == !listens)
     }
 
+    @Test(arguments: [10, 700]) mutating func anUnheardServerThatWasHealthyForLongIsNotMarked(seconds: Int) {
+        let task = run(version: 1) { $0.spec.container.image = "postgres:17" }
+        now = now + .seconds(seconds)
+        _ = agent.onHealthResult(task.id, exitCode: 0, now: now, wallClock: clock)
+        _ = secondsOfFailures(task)
+        _ = agent.onExited(task.id, ContainerExit(code: 143, finishedAt: clock), now: now, wallClock: clock)
+        #expect(agent[task.id]?.status.findings.contains(.killedSetUp) == (seconds == 10))
+    }
+
     @Test(arguments: ["read-only", "no mount", "proven", "job"])
     mutating func otherTasksHaveTheirRetries(kind: String) {
         let task = run { task in
