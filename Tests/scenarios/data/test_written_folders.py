@@ -9,6 +9,7 @@ from replica_data import service
 from harness import releases, slow
 
 STICKY = {"x-sticky": True}
+STOPS_ON_REQUEST = "trap 'until [ -e /d/stop ]; do sleep 0.2; done; exit' TERM; sleep 1d & wait"
 
 
 class CheckoutCase(DiskCase):
@@ -77,10 +78,13 @@ class WrittenFolders(CheckoutCase):
         self.begin_on_n2(
             proxy=service(f"{self.disk}/proxy.conf:/proxy.conf:ro", **STICKY),
             web=self.checkout("web", "true", **STICKY),
-            pair=self.checkout("pair", deploy={"replicas": 2}, **STICKY),
+            pair=self.checkout("pair", f"{COUNT}; {STOPS_ON_REQUEST}", deploy={"replicas": 2}, **STICKY)
+            | {"stop_grace_period": "2m"},
+            shrunk=self.checkout("shrunk", deploy={"replicas": 2}, **STICKY),
             both=self.checkout("both", f"{COUNT}; echo kept >>/v/row", "v:/v", **STICKY),
         )
         self.on("n2", "touch", self.disk / "web/upload")
+        self.swarmctl("service", "scale", f"{self.name}_shrunk=1")
         notice = self.swarmctl("node", "drain", "n2").stderr
         self.assertIn(f"{self.name}_proxy stops: no other node has {self.disk}/proxy.conf", notice)
         for key in ("web", "pair", "both"):
@@ -88,8 +92,10 @@ class WrittenFolders(CheckoutCase):
         self.says("web", "on node n1 differs")
         self.says("pair", "its folders are on node n2")
         self.says("both", "its volumes are on node n2")
+        self.fails_with("still runs on node n2", self.swarmctl, "volume", "release", f"{self.name}_pair", "n2")
+        self.on("n2", "touch", self.disk / "pair/stop")
         self.becomes(lambda: self.swarmctl("ps", "-q", node="n2").text, "")
-        for path in ("proxy.conf", "web", "pair"):
+        for path in ("proxy.conf", "web", "pair", "shrunk"):
             self.copy(path, "n1")
         for key in ("pair", "both"):
             self.swarmctl("volume", "release", "-d", f"{self.name}_{key}", "n2")
@@ -97,6 +103,11 @@ class WrittenFolders(CheckoutCase):
         self.becomes(lambda: [n for key in ("proxy", "web", "pair", "both") for n in self.places(key)], ["n1"] * 5)
         self.becomes(lambda: self.starts("pair"), 4)
         self.becomes(lambda: self.swarmctl("exec", f"{self.name}_both.1", "cat", "/v/row").text, "kept\nkept")
+        # A replica that returns joins the other, and not the outdated folder.
+        self.becomes(lambda: self.places("shrunk"), ["n1"])
+        self.set("n2", "active")
+        self.swarmctl("service", "scale", f"{self.name}_shrunk=2")
+        self.assertEqual(self.places("shrunk"), ["n1", "n1"])
 
     def test_a_writer_waits_for_its_lost_node_until_it_is_released(self) -> None:
         self.begin_on_n2(

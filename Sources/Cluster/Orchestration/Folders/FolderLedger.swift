@@ -79,6 +79,13 @@ struct FolderLedger: Sendable {
                 record.folder = folder
                 known = known.filter { $0.id != record.id } + [record]
                 var unit = [tables.storing(record)] + replaced.filter { tables.volumes[$0.id] != nil }.map(\.deletion)
+                for var idle in spec.isSticky
+                    ? idleSharers(of: replaced.filter { $0.name == record.name }, among: known, tasks) : []
+                {
+                    idle.folder?.release()
+                    known = known.filter { $0.id != idle.id } + [idle]
+                    unit.append(tables.storing(idle))
+                }
                 if !leftOn.isEmpty {
                     var (next, loss) = (
                         service, DataLoss(slot: task.slot, volume: need.target, hostname: leftOn, time: now)
@@ -120,6 +127,21 @@ struct FolderLedger: Sendable {
             var next = record
             next.folder = folder
             return next == record ? nil : [tables.storing(next)]
+        }
+    }
+
+    /// The records of the slots that were scaled away from folders which another slot has just left. If they return,
+    /// they join that slot, because the folder that they shared with it is outdated.
+    private func idleSharers(of left: [StoredVolume], among known: [StoredVolume], _ tasks: [ClusterTask])
+        -> [StoredVolume]
+    {
+        known.filter { record in
+            let slot = record.binding.slot
+            guard slot > 0, record.folder?.use == .started, !tasks.contains(where: { $0.slot == slot && $0.isActive })
+            else { return false }
+            return left.contains {
+                $0.id != record.id && $0.name == record.name && $0.binding.node == record.binding.node
+            }
         }
     }
 

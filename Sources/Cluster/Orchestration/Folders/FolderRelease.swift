@@ -85,6 +85,15 @@ extension ClusterTables {
         return released.map(storing)
     }
 
+    /// Whether the node's drain has yet to stop one of several replicas, whose writes a copy would lack.
+    public func hasDrainedWriter(of service: Service, on hostname: String) -> Bool {
+        guard case .replicated(2...) = service.spec.mode else { return false }
+        return tasks(of: service.id).contains { task in
+            guard task.status.state == .running, let node = task.nodeID.flatMap({ nodes[$0] }) else { return false }
+            return node.hostname == hostname && node.spec.availability == .drain && node.status.state == .ready
+        }
+    }
+
     private func waitsForFolders(_ task: ClusterTask, on hostname: String, _ homes: [NodeID]) -> Bool {
         guard task.isSchedulable else { return homes.contains { $0 == task.nodeID } && staysOnLostNode(task) }
         guard task.status.causeSubject == hostname else { return false }

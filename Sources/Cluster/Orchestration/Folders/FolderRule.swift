@@ -430,7 +430,7 @@ struct FolderRule {
     private func state(of record: StoredVolume) -> PathState { answers[record.binding.node]?[record.name] ?? .blank }
     private func fits(_ record: StoredVolume) -> Bool { fitting.contains(record.binding.node) }
     private func isLive(_ record: StoredVolume) -> Bool { tables.hasUser(of: record) }
-    private func hasLeft(_ node: NodeID) -> Bool { released.contains { $0.binding.node == node && isOfSlot($0) } }
+    func hasLeft(_ node: NodeID) -> Bool { released.contains { $0.binding.node == node && isOfSlot($0) } }
 
     private func isOfSlot(_ record: StoredVolume) -> Bool {
         record.service == spec.name && record.binding.slot == (need.isOfSlot ? task.slot : 0)

@@ -36,7 +36,8 @@ struct PathPlan {
     func merit(of node: NodeID) -> [Int] {
         let states = rules.map { $0.state(on: node) }
         return [
-            rules.count { $0.wasUsed(on: node) }, states.count { $0.content == .filled },
+            rules.count { $0.wasUsed(on: node) }, -rules.count { $0.hasLeft(node) },
+            states.count { $0.content == .filled },
             zip(rules, states).reduce(0) { $0 + ($1.0.need.creation == .always ? 0 : Int($1.1.depth)) },
         ]
     }

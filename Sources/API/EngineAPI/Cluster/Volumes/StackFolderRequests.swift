@@ -14,6 +14,12 @@ extension EngineAPI {
         let (name, node) = (try query.required("service"), try query.required("node"))
         try await write { tables in
             let service = try Lookup.service(name, in: tables)
+            if tables.hasDrainedWriter(of: service, on: node) {
+                throw Failure(
+                    .failedPrecondition,
+                    "a replica of \(service.spec.name) still runs on node \(node), and may write to its folders: wait until "
+                        + "it has stopped, and copy them then")
+            }
             var random = SeededRandom(seed: UInt64(truncatingIfNeeded: cluster.freshID()))
             let changes = tables.releaseFolders(of: service, on: node, random: &random)
             guard changes.isEmpty else { return changes }
