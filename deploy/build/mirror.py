@@ -27,7 +27,7 @@ DAMAGE = {
     r"database disk image is malformed|file is not a database": ".build",
     r"malformed (or corrupted|compiled module)|\.o: (file is empty|not an object or archive)": ".build",
 }
-# SwiftPM itself sometimes crashes in libdispatch, whatever it builds. A compiler's crash is an error, with the status 1.
+# SwiftPM itself sometimes crashes in libdispatch, whatever it builds. A compiler's crash gives the status 1.
 CRASH_STATUSES = {128 + number for number in (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGABRT)}
 CRASH_RETRIES = 2
 

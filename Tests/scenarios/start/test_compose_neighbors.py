@@ -44,7 +44,8 @@ class ComposeNeighbors(LabCase):
         return self.write("compose.yml", {"services": {"db": db}, "volumes": {"data": {}}})
 
     def up(self, *words: object, stack: str = "", **options: Any) -> Result:
-        return self.swarmctl("stack", "deploy", "--resolve-image=never", "--strict", *words, stack or self.name, **options)
+        command = ("stack", "deploy", "--resolve-image=never", "--strict")
+        return self.swarmctl(*command, *words, stack or self.name, **options)
 
     def test_init_names_the_projects_in_one_line(self) -> None:
         self.compose_up()
