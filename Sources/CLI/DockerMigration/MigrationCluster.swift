@@ -12,8 +12,7 @@ struct MigrationCluster {
         var containers: [Docker.ContainerSummary] = []
         /// The images of Docker's services that the node has, by the names in the specs.
         var images: [String: Docker.Image] = [:]
-        /// Whether its daemon is rootless, or has `userns-remap`.
-        var shiftsOwners: Bool = false
+        var ownerShift: OwnerShift?
 
         func volume(_ name: String) -> Docker.Volume? { volumes.first { $0.Name == name } }
     }

@@ -54,6 +54,8 @@ struct MigrationHelpers {
         config.Healthcheck = Self.noHealthCheck
         var host = Docker.HostConfig()
         host.NetworkMode = "none"
+        // With `userns-remap`, only volumes without shifted owners move, and a remapped root could not empty them.
+        if engine.isDocker { host.UsernsMode = "host" }
         host.LogConfig = Docker.LogConfig(driver: "none")
         var mount = Docker.Mount(mountType: "volume", Source: volume, Target: Self.mountPoint)
         mount.VolumeOptions = Docker.VolumeOptions(NoCopy: true)

@@ -153,7 +153,7 @@ final class MigrationSide {
 
     private static func machine(_ engine: EngineClient, images: Set<String>) async throws -> MigrationCluster.Machine {
         var machine = MigrationCluster.Machine()
-        if engine.isDocker { machine.shiftsOwners = try await engine.get(["info"], as: Docker.Info.self).shiftsOwners }
+        if engine.isDocker { machine.ownerShift = OwnerShift(try await engine.get(["info"])) }
         machine.volumes = try await engine.get(["volumes"], as: Docker.VolumeList.self).Volumes
         machine.containers = try await engine.get(
             ["containers", "json"], [("all", "1")], as: [Docker.ContainerSummary].self

@@ -149,8 +149,9 @@ struct TakeOverPlan {
                 homes.formUnion(docker.liveTasks(of: service.ID).compactMap(\.NodeID))
                 if ShiftedOwners.overlaps(path, ShiftedOwners.systemFolders) { continue }
                 // Each file that a task has created there has a shifted owner.
-                for node in nodes where docker.machines[node]?.shiftsOwners == true {
-                    obstacles.append(ShiftedOwners.obstacle("\(path) on \(docker.hostname(node))"))
+                for node in nodes {
+                    guard let shift = docker.machines[node]?.ownerShift else { continue }
+                    obstacles.append(shift.obstacle("\(path) on \(docker.hostname(node))", inSwarm: true))
                 }
             }
         }
@@ -226,6 +227,10 @@ struct TakeOverPlan {
             !record.volumes.contains(where: { $0.place == place && $0.name == name })
         else { return }
         let host = sides.here.hostname(place.here)
+        if docker.machines[node]?.ownerShift == .remap {
+            obstacles.append(
+                OwnerShift.remap.obstacle("volume \(volume.Name) on \(docker.hostname(node))", inSwarm: true))
+        }
         if record.volumes.contains(where: { $0.place.here == place.here && $0.name == name }) {
             obstacles.append("node \(host) would get the volume \(name) from two of Docker's nodes")
         }

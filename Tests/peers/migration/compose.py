@@ -422,24 +422,26 @@ class OwnFiles(ComposeCase):
 class ShiftedOwners(ComposeCase):
     machine_options = {"shifts_owners": True}
 
-    def test_a_folder_stops_the_take_over_until_it_is_a_volume(self):
-        owner = FIRST_SHIFTED_ID + 999
+    def test_they_stop_a_take_over_until_they_are_corrected(self):
         self.write("site/site.conf", "a setting")
-        self.sh(f"install -d -o {owner} -g {owner} -m 700 db", "site")
-        db = {"user": "999", "command": ["sh", "-ec", "echo row >>/db/rows; exec sleep 1000000"]}
-        others = ["./site.conf:/site.conf", f"{self.machine.folder}/docker:/watched:ro"]
-        self.up("site", {"db": db | {"volumes": ["./db:/db", *others]}})
+        self.sh("mkdir db; docker volume create site_data", "site")
+        (volume,) = self.ask("docker volume inspect -f '{{.Mountpoint}}' site_data")
+        self.sh(f"touch {volume}/rows; chown -R {FIRST_SHIFTED_ID + 999}:{FIRST_SHIFTED_ID + 999} db {volume}", "site")
+        mounts = ["./db:/db", "data:/data", "./site.conf:/site.conf", f"{self.machine.folder}/docker:/watched:ro"]
+        command = ["sh", "-ec", "echo row | tee -a /data/rows >>/db/rows; exec sleep 1000000"]
+        db = {"user": "999", "command": command, "volumes": mounts}
+        self.up("site", {"db": db}, volumes={"data": {}})
         wait("it has written", (self.home / "site/db/rows").exists)
-        # The plan and the take-over each name one folder.
-        self.assertEqual(self.refused("--force site", "site/db has owners", "named volume").count("has owners"), 2)
-        self.sh("docker compose stop; docker volume create site_db; "
-                "cp -a db/. $(docker volume inspect -f '{{.Mountpoint}}' site_db)", "site")
-        self.up("site", {"db": db | {"volumes": ["db:/db", *others]}}, volumes={"db": {}})
-        self.migrate("--take-over site")
-        script = "sh -c 'stat -c %u /db/rows; wc -l </db/rows'"
-        self.assertEqual(self.ask(f"swarmctl exec site_db.1 {script}"), ["999", "3"])
-        self.migrate("--back site")
-        self.assertEqual(self.ask(f"docker exec site-db-1 {script}"), ["999", "4"])
+        output = self.refused("--force site", "site/db has owners", "volume site_data has owners", "userns_mode: host")
+        # The plan and the take-over name no other mount.
+        self.assertEqual(output.count("has owners"), 4)
+        self.sh(f"docker compose stop; chown -R 999:999 db {volume}", "site")
+        self.up("site", {"db": db | {"userns_mode": "host"}}, volumes={"data": {}})
+        self.migrate("--take-over --timeout 1m site")
+        script = "sh -c 'stat -c %u /db/rows /data/rows; wc -l </data/rows'"
+        self.assertEqual(self.ask(f"swarmctl exec site_db.1 {script}"), ["999", "999", "3"])
+        self.migrate("--back --timeout 1m site")
+        self.assertEqual(self.ask(f"docker exec site-db-1 {script}"), ["999", "999", "4"])
 
 
 class TodaysDocker(ComposeCase):

@@ -12,7 +12,7 @@ struct FolderCopy {
 
     /// - Returns: nil unless this process is root, and sees both folders with the owners that containers see.
     init?(_ volume: String, at engine: EngineClient, to name: String, at other: EngineClient) async throws {
-        for daemon in [engine, other] where try await daemon.get(["info"], as: Docker.Info.self).shiftsOwners {
+        for daemon in [engine, other] where OwnerShift(try await daemon.get(["info"])) == .rootless {
             return nil
         }
         source = try await engine.get(["volumes", volume], as: Docker.Volume.self).Mountpoint

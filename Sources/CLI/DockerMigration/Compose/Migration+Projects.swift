@@ -78,8 +78,11 @@ extension Migration {
         let containers: [Docker.Container] = sides.docker.projectContainers.filter {
             plan.compose.services[$0.serviceName] != nil
         }
-        if !plan.compose.isOwnDaemon, let machine = sides.docker.machines[plan.compose.node], machine.shiftsOwners {
-            obstacles += try await ShiftedOwners(containers, try await docker.manager.get(["info"])).obstacles(machine)
+        if !plan.compose.isOwnDaemon, let machine = sides.docker.machines[plan.compose.node],
+            let shift = machine.ownerShift
+        {
+            let folder: String = try await docker.manager.get(["info"], as: Docker.Info.self).DockerRootDir
+            obstacles += try await ShiftedOwners(containers, shift, dockerFolder: folder).obstacles(machine)
         }
         var muted = here.manager
         muted.output = CommandOutput { _ in }

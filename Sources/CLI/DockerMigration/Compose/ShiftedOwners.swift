@@ -4,8 +4,7 @@ import LinuxSystem
 import StackClient
 import SwarmClient
 
-/// Finds the folders whose owners `userns-remap` or rootless Docker has shifted. A stack uses them in place, and would
-/// see other owners. Volumes are copied through the daemon, which translates theirs.
+/// Finds the folders and volumes in which a stack would see other owners than Docker's containers do.
 struct ShiftedOwners {
     /// The IDs above those of ordinary users, for a container whose map cannot be read.
     private static let subordinateIDs: Range<UInt64> = 65_536..<UInt64(UInt32.max)
@@ -17,11 +16,12 @@ struct ShiftedOwners {
     private let groups: [Range<UInt64>]
     private let containers: [Docker.Container]
     private let dockerFolder: String
+    private let shift: OwnerShift
 
-    init(_ all: [Docker.Container], _ info: Docker.Info) {
-        dockerFolder = info.DockerRootDir
-        let isRootless: Bool = info.SecurityOptions.contains("name=rootless")
-        containers = all.filter { isRootless || $0.HostConfig.UsernsMode != "host" }
+    init(_ all: [Docker.Container], _ shift: OwnerShift, dockerFolder: String) {
+        self.dockerFolder = dockerFolder
+        self.shift = shift
+        containers = all.filter { shift == .rootless || $0.HostConfig.UsernsMode != "host" }
         let process: String? = containers.lazy.compactMap(\.visibleProcess).first
         func ranges(in file: String) -> [Range<UInt64>] {
             let map: String? = process.flatMap { try? String(contentsOfFile: "\($0)/\(file)", encoding: .utf8) }
@@ -47,11 +47,6 @@ struct ShiftedOwners {
         return folders.map { $0.split(separator: "/") }.contains { names.starts(with: $0) || $0.starts(with: names) }
     }
 
-    static func obstacle(_ folder: String) -> String {
-        "\(folder) has owners that Docker's user namespace has shifted, so a stack could not use it. Stop its "
-            + "containers, copy it into a named volume with `cp -a`, and start them on that volume first"
-    }
-
     /// - Parameter machine: has the containers' volumes.
     func obstacles(_ machine: MigrationCluster.Machine) async throws -> [String] {
         var paths: Set<String> = []
@@ -62,9 +57,11 @@ struct ShiftedOwners {
             guard let volume = machine.volume(mount.Name ?? ""), !volume.isOwnFolder else { continue }
             paths.insert(volume.Options?["device"].flatMap { $0.hasPrefix("/") ? $0 : nil } ?? mount.Source)
         }
-        var obstacles: [String] = []
+        let volumes: [String] = Set(containers.flatMap(\.volumes)).filter { machine.volume($0)?.isOwnFolder == true }
+            .sorted()
+        var obstacles: [String] = shift == .remap ? volumes.map { shift.obstacle("volume \($0)") } : []
         for path in paths.sorted() where try await hasShiftedFile(path) {
-            obstacles.append(Self.obstacle(path))
+            obstacles.append(shift.obstacle(path))
         }
         return obstacles
     }
@@ -82,6 +79,33 @@ struct ShiftedOwners {
     }
 }
 
-extension Docker.Info {
-    var shiftsOwners: Bool { SecurityOptions.contains("name=userns") || SecurityOptions.contains("name=rootless") }
+/// The way in which a daemon shifts the owners of its containers' files.
+enum OwnerShift {
+    /// `userns-remap`. The daemon's archives have the shifted owners, so no copy of a volume has the right ones.
+    case remap
+    /// The daemon sees the same owners as its containers, and so do its archives.
+    case rootless
+
+    init?(_ info: Docker.Info) {
+        if info.SecurityOptions.contains("name=rootless") {
+            self = .rootless
+        } else if info.SecurityOptions.contains("name=userns") {
+            self = .remap
+        } else {
+            return nil
+        }
+    }
+
+    func obstacle(_ data: String, inSwarm: Bool = false) -> String {
+        let remedy: String =
+            switch self {
+            case .rootless:
+                "Stop its containers, copy it into a named volume with `cp -a`, and start them on that first"
+            case .remap where inSwarm: "Move its service by hand, and correct the owners with `chown`"
+            case .remap:
+                "Stop its containers, give its files the owners that they see with `chown`, set `userns_mode: host` "
+                    + "for their services, and run `docker compose up -d` first"
+            }
+        return "\(data) has owners that Docker's user namespace has shifted, so a stack could not use it. \(remedy)"
+    }
 }

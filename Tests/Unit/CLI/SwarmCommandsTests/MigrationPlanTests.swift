@@ -87,8 +87,15 @@ import Testing
              {"Type": "bind", "Source": "/srv/site", "Target": "/site", "ReadOnly": true}]
             """)
         #expect(TakeOverPlan(["shop"], sides).obstacles == [])
-        sides.docker.machines["d2"]?.shiftsOwners = true
-        #expect(TakeOverPlan(["shop"], sides).obstacles == [ShiftedOwners.obstacle("/srv/db on n2")])
+        sides.docker.machines["d2"]?.ownerShift = .remap
+        #expect(TakeOverPlan(["shop"], sides).obstacles == [OwnerShift.remap.obstacle("/srv/db on n2", inSwarm: true)])
+    }
+
+    @Test func aRemappedVolumeIsAnObstacle() throws {
+        var sides = try Self.shop()
+        sides.docker.machines["d2"]?.ownerShift = .remap
+        #expect(
+            TakeOverPlan(["shop"], sides).obstacles == [OwnerShift.remap.obstacle("volume data on n2", inSwarm: true)])
     }
 
     @Test func theUserOfARootlessDaemonIsNoShiftedOwner() {
