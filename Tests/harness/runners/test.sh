@@ -132,7 +132,7 @@ lab_tests() { # lab_tests PROGRAMS BUDGET_SECONDS OPTION...: the options choose 
     if [ "$runs" != basic ]; then
         $here/old-releases.py --missing
         # These make their own clusters.
-        printf '%s\n' "Matrix 450" "Machines 280" "Compose 100" >>"$work/scenarios"
+        printf '%s\n' "Matrix 450" "Machines 280" "Compose 125" >>"$work/scenarios"
     fi
     # Those with the largest budget start first.
     sort -k 2,2nr -k 1,1 "$work/scenarios" | sed -n "$share~${shares}p" >"$work/suites"

@@ -655,7 +655,7 @@ class ThreeMachines(ComposeCase):
 
 
 # `make test-cluster` runs these.
-QUICK = ("Shop.test_there_and_back", "Guide.test_page")
+QUICK = ("Shop.test_there_and_back", "Guide.test_page", "OwnFiles.test_they_stop_a_take_over")
 
 
 def main():
