@@ -1031,6 +1031,25 @@ extension VolumeBindingTests {
         try expect(.waits(.volumeMissing))
     }
 
+    @Test mutating func `Nor are they if the backup is older than the slot's first binding`() throws {
+        var restorer = Node(
+            id: NodeID(value: 99), spec: NodeSpec(role: .manager),
+            description: world.tables.nodes[nodes[0]]?.description,
+            status: NodeStatus(state: .down, since: world.now))
+        restorer.manager = ManagerStatus(raftID: 9, address: "192.0.2.99:2377")
+        var cluster = try #require(world.tables.cluster)
+        cluster.lineage = 9
+        try world.apply([.create(.node(restorer)), .update(.cluster(cluster), bySpec: false)])
+        world.wait(.seconds(1))
+        try report([0: volume(moved)])
+        try expect(.runs(0, moved))
+        let task = try newest()
+        let running = TaskStatus(state: .running, timestamp: world.now, container: ContainerStatus(containerID: "c"))
+        try world.apply([.observeTask(task.id, running)])
+        try report(1, [volume(moved.after(HandoverID(value: 50)))])
+        try expect(.waits(.volumeMissing))
+    }
+
     @Test mutating func ofTwoFirstVolumesOnlyThatOfTheOlderTaskIsBound() throws {
         let older = try world.task(of: db, on: nodes[0], .ready)
         world.wait(.seconds(1))

@@ -108,11 +108,22 @@ extension DataRule {
         let tasks = tables.tasks(in: TaskSlot(of: task))
         // The scheduler may have sent the slot to a backup that a user has restored there.
         if tasks.contains(where: { $0.volumeBindings.contains { $0.identity == other.identity } }) { return nil }
+        // A backup from before the slot's first start has no binding to mark.
+        let restoredAt = restorer?.meta.createdAt
         let hasRun = tasks.contains { task in
-            task.nodeID == binding.node
-                && task.volumeBindings.contains { $0.restore != nil && $0.identity == binding.identity }
+            let isAfterRestore = task.status.container != nil && restoredAt.map { task.meta.createdAt >= $0 } == true
+            return task.nodeID == binding.node
+                && task.volumeBindings.contains {
+                    ($0.restore != nil || isAfterRestore) && $0.identity == binding.identity
+                }
         }
         return hasRun ? .wait(.forked(on: hostname(other.node))) : nil
+    }
+
+    /// The manager that has last restored or recovered the cluster; nil if none has, or it is no manager any more.
+    private var restorer: Node? {
+        guard let lineage = tables.cluster?.lineage, lineage != 0 else { return nil }
+        return tables.nodes.sorted.first { $0.manager?.raftID == lineage }
     }
 
     /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed
@@ -156,13 +167,12 @@ extension DataRule {
     /// a server of its stack has written it, and the cluster knows of no use for it.
     func proposalAfterRestore() -> [VolumeBinding] {
         let (container, stack) = (task.spec.container, task.spec.stack)
-        guard let index, service.volumeBindings.isEmpty, let lineage = tables.cluster?.lineage, lineage != 0,
-            container.runsDatabaseServer,
+        guard let index, service.volumeBindings.isEmpty, container.runsDatabaseServer,
             case let mount = container.mounts.first(where: { container.servesDatabase(at: $0.target) }),
             container.hasUnnamedDatabase || mount?.isBindable == true,
             tables.tasks(in: TaskSlot(of: task)).allSatisfy({ $0.volumeBindings.isEmpty && $0.status.state != .running }
             ),
-            let restorer = tables.nodes.sorted.first(where: { $0.manager?.raftID == lineage }),
+            let restorer,
             service.meta.createdAt <= restorer.meta.createdAt,
             mount.map({ namesakes(name(of: $0, on: task.nodeID)).contains(where: \.hasData) }) != true
         else { return [] }
