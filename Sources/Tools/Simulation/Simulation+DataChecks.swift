@@ -17,7 +17,8 @@ struct DataFacts {
     var lost: [NodeID: [SimulatedVolumes.Folder]] = [:]
     /// When each transfer got its present order, and in which state.
     var decisions: [TransferID: (time: Microseconds, tables: ClusterTables)] = [:]
-    /// When the managers last decided to delete a copy of the data because no service asked for one.
+    /// When the managers last decided to delete a copy of the data because no service asked for one, or a full disk
+    /// last deleted one.
     var unprotectedAt: [WriteHistory.Write: Microseconds] = [:]
     /// The takeovers that operators have asked for.
     var requested: Set<TransferID> = []
@@ -296,6 +297,8 @@ extension Simulation {
         if let decision, isProtected == false {
             facts.unprotectedAt[origin] = max(decision.time, facts.unprotectedAt[origin] ?? 0)
         }
+        // So may a full disk have deleted another copy, which it had no room to keep.
+        if transfer == nil, agent.fullDisk != nil { facts.unprotectedAt[origin] = now }
         let isOvertaken = (facts.unprotectedAt[origin] ?? .min) > (decision?.time ?? .max)
         do throws(Violation) {
             try dataChecker.checkRemoval(
