@@ -117,7 +117,8 @@ class VolumeMoves(MoveCase):
     def test_a_sticky_task_waits_for_its_drained_node_and_prune_keeps_its_volumes(self) -> None:
         self.start_counter("n3", {"x-sticky": True})
         drained = self.swarmctl("node", "update", "--availability=drain", "n3")
-        self.assertRegex(drained.stderr, f"{self.service} stops: its volumes .* stay on n3; `swarmctl volume move`")
+        move = f"`swarmctl volume move {self.data} NODE`"
+        self.assertRegex(drained.stderr, f"{self.service} stops: its volumes .* stay on n3; {move}")
         reason = "its volumes are on node n3, which is drained"
         self.until(reason, lambda: any(task.error.startswith(reason) for task in self.task_history(self.service)))
         self.swarmctl("service", "scale", f"{self.service}=0")

@@ -92,15 +92,19 @@ public struct DrainForecast {
         if plan.allowed.values.contains(where: { !$0.contains(.lack) }) { return nil }
         if let verdicts = plan.allowed.min(by: { $0.key < $1.key })?.value {
             let paths = zip(rules, verdicts).filter { $0.1 == .lack }.map { $0.0.path(on: departure.home.id) }
-            return "no other node has \(paths.joined(separator: " and ")); copy that to another node"
+            let text = "no other node has \(paths.pathList); copy that to another node"
+            guard departure.movesVolumes else { return text }
+            return "\(text), and then \(tables.moveCommand(for: departure.task, from: departure.home)) takes it there"
         }
-        let paths = Set(plan.waits.map(\.path)).sorted().joined(separator: " and ")
+        let paths = plan.waits.map(\.path)
+        let subject = Set(paths).count == 1 ? "folder \(paths.pathList) stays" : "folders \(paths.pathList) stay"
         let name = departure.home.hostname
         if departure.movesVolumes {
             return staying(departure.task, on: departure.home)
         }
         return
-            "its folder \(paths) stays on \(name); after the drain, it goes on where `rsync -a --delete` has made an "
+            "its \(subject) on \(name); after the drain, it goes on where `rsync -a --delete` has made an "
             + "equal copy, or without the files after \(Remedy.releaseFolder(departure.service.spec.name, name))"
+            + plan.noteOnMissingPaths(on: departure.open)
     }
 }

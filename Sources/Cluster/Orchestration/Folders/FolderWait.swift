@@ -40,19 +40,20 @@ struct FolderWait: Equatable {
     /// - Parameters:
     ///   - obstacle: why the node does not take the task, to follow its name.
     ///   - creates: whether another node would create the folder.
-    func text(for service: String, obstacle: String, creates: Bool) -> String {
+    func text(for service: String, obstacle: String, creates: Bool, isFile: Bool) -> String {
+        let tool = isFile ? "touch" : "mkdir"
         let release = "\(Remedy.releaseFolder(service, hostname))"
         let anyway = "or start the task on these files: \(release)"
         return switch reason {
         case .elsewhere:
             "its folder \(path) is on node \(hostname), which \(obstacle); copy the folder to another node, or let the "
-                + "task start without its files: \(creates ? "" : "mkdir there, and ")\(release)"
+                + "task start without its files: \(creates ? "" : "\(tool) there, and ")\(release)"
         case .unwritten(let writer):
             "waiting up to \(FolderLimits.fileTimeoutSeconds) s for \(writer) to write the file \(path), which otherwise "
                 + "becomes a folder"
         case .unanswered:
             "its folder \(path) may be on node \(hostname), which \(obstacle); if it is not, create the folder on "
-                + "another node with mkdir"
+                + "another node with \(tool)"
         case .copy(let other, .unread): "the copy of its folder \(path) on node \(other) is being checked"
         case .copy(let other, .changing): "the copy of its folder \(path) on node \(other) is still being written"
         case .copy(let other, .different):
@@ -65,12 +66,12 @@ struct FolderWait: Equatable {
             "the copy of its folder \(path) on node \(other) may be incomplete or older than the one on node \(hostname), "
                 + "which \(obstacle); to start the task on the copy, run touch on that folder, or \(release)"
         case .onlyInBackup:
-            "its folder \(path) has not come back to node \(hostname); create it there with mkdir to start empty"
+            "its folder \(path) has not come back to node \(hostname); create it there with \(tool) to start empty"
         case .unmounted:
             "the disk of its folder \(path) is not mounted on node \(hostname); mount it, or put the files back"
         case .gone:
             "its folder \(path) is missing on node \(hostname), where it was in use; put it back, or create it there "
-                + "with mkdir to start empty"
+                + "with \(tool) to start empty"
         }
     }
 }

@@ -26,6 +26,8 @@ struct PathNeed {
     /// Whether each slot has a record. Otherwise each node has one, with the slot 0.
     var isOfSlot = false
     var expectsFile = false
+    /// False for devices, sockets and the system's files, which nobody copies between nodes.
+    var isCopyable: Bool = false
 
     static func all(of container: ContainerSpec, in spec: ServiceSpec) -> [PathNeed] {
         let binds = container.mounts.compactMap { PathNeed($0, of: container, in: spec) }
@@ -72,6 +74,7 @@ extension PathNeed {
         {
             return
         }
+        isCopyable = true
         if !createsSource, spec.createdBindTargets.contains(target) { creation = .once }
         isWritten = !mount.readOnly && (mount.dataPath != nil || path.contains("{{"))
         // The record of a command's folder is that of its service.
@@ -86,6 +89,11 @@ extension PathNeed {
             && !path.contains(".Node.")
         isOfSlot = replicas <= 1 || isValued || path.contains(".Task.Slot")
     }
+}
+
+extension [String] {
+    /// The distinct paths, for a sentence.
+    var pathList: String { Set(self).sorted().joined(separator: " and ") }
 }
 
 extension ServiceSpec {

@@ -9,6 +9,10 @@ struct PathPlan {
     private(set) var allowed: [NodeID: [FolderRule.Verdict]] = [:]
     /// The reasons against the nodes on which the task would miss data.
     private(set) var waits: [FolderWait] = []
+    /// The nodes that those reasons are against.
+    private(set) var barred: Set<NodeID> = []
+    /// The paths that each candidate lacks, and would not create.
+    private var missing: [NodeID: [String]] = [:]
 
     init(_ rules: [FolderRule], among candidates: [NodeID]) {
         self.rules = rules
@@ -18,6 +22,10 @@ struct PathPlan {
             let verdicts = rules.map { $0.verdict(on: node, sharesDisk: sharesDisk) }
             let known = waits.count
             for case .wait(let wait) in verdicts where !isMutant("FOLDER_LEFT_BEHIND") { waits.append(wait) }
+            if waits.count > known { barred.insert(node) }
+            for (rule, verdict) in zip(rules, verdicts) where verdict == .lack {
+                missing[node, default: []].append(rule.path(on: node))
+            }
             // A silent node must not outrank one that lacks a path, or the task would wait for it without a reason.
             let lacks = verdicts.count { $0 == .lack }
             guard waits.count == known, lacks <= fewest else { continue }
@@ -27,6 +35,15 @@ struct PathPlan {
             }
             allowed[node] = verdicts
         }
+    }
+
+    /// The paths for whose lack any of the nodes would reject the task.
+    func missingPaths(on nodes: [NodeID]) -> [String] { nodes.flatMap { missing[$0] ?? [] } }
+
+    /// A message suffix that names them beside a folder for which the task waits.
+    func noteOnMissingPaths(on nodes: [NodeID]) -> String {
+        let paths = missingPaths(on: nodes)
+        return paths.isEmpty ? "" : "; the new node must also have \(paths.pathList)"
     }
 
     var creates: Bool { allowed.values.contains { $0.contains(.create) } }

@@ -52,23 +52,39 @@ extension ClusterTables {
         let needs = PathNeed.all(of: task.spec.container, in: spec)
         func path(_ need: PathNeed) -> String { need.path(for: task, on: home.id, self) }
         func copy(_ paths: [String]) -> String {
-            "copy \(Set(paths).sorted().joined(separator: " and ")) to another node with `rsync -a --delete`"
+            "copy \(paths.pathList) to another node with `rsync -a --delete`"
+        }
+        let records = needs.isEmpty ? [] : storedVolumes { $0.binding.node == home.id && $0.folder != nil }
+        func note(besides named: [PathNeed]) -> String {
+            let released = records.filter { $0.service == spec.name && $0.folder?.isReleased == true }.map(\.name)
+            let required = needs.filter { need in
+                need.isCopyable && (need.creation == .never || need.creation == .once && !released.contains(path(need)))
+            }
+            let rest = required.map(path).filter { !named.map(path).contains($0) }
+            return rest.isEmpty ? "" : "; the new node must \(named.isEmpty ? "" : "also ")have \(rest.pathList)"
         }
         if spec.isSticky, hasNoVolumes(task, on: home) {
             if needs.isEmpty { return "with the label \(SlotHomes.label)=false it starts elsewhere" }
             guard home.status.state == .ready else { return "\(release) starts it on the files of another node" }
-            let written = needs.filter(\.isWritten)
-            return "\(copy((written.isEmpty ? needs : written).map(path))), and then \(release) starts it there"
+            let copied = needs.contains(where: \.isWritten) ? needs.filter(\.isWritten) : needs
+            return "\(copy(copied.map(path))), and then \(release) starts it there" + note(besides: copied)
         }
-        let records = needs.isEmpty ? [] : storedVolumes { $0.binding.node == home.id && $0.folder != nil }
         let held = needs.filter { need in
             records.contains { record in
                 guard let folder = record.folder, record.name == path(need), spec.staysWithFolders else { return false }
                 return folder.isHeld || folder.mayHoldTask && need.isHeldByWrites
             }
         }
-        if held.isEmpty { return "\(Remedy.moveVolume) takes them to another node" }
-        return "\(copy(held.map(path))), or give up these files with \(release), and then \(Remedy.moveVolume) takes "
-            + "the volumes there"
+        let move = moveCommand(for: task, from: home)
+        if held.isEmpty { return "\(move) takes them to another node" + note(besides: []) }
+        return "\(copy(held.map(path))), or give up these files with \(release), and then \(move) takes "
+            + "the volumes there" + note(besides: held)
+    }
+
+    /// The command that moves the task's volumes. It names one, and the others go along.
+    func moveCommand(for task: ClusterTask, from home: Node) -> String {
+        let names = volumeNames(of: task, on: home)
+        let name = names.first { home.volumes.named($0) != nil } ?? names.first ?? "VOLUME"
+        return Remedy.moveVolume(holders(ofVolume: name).count > 1 ? "\(home.hostname)/\(name)" : name, "NODE")
     }
 }

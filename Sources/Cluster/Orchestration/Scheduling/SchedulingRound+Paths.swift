@@ -176,8 +176,11 @@ extension SchedulingRound {
                 obstacle(to: task, boundTo: index)?.description
                 ?? (isSilent ? "has not answered" : "lacks its other folders or volumes")
         }
-        let creates = plan.rules.contains { $0.path(on: wait.node) == wait.path && $0.need.creation != .never }
-        text = wait.text(for: task.serviceName, obstacle: text, creates: creates)
+        let rules = plan.rules.filter { $0.path(on: wait.node) == wait.path }
+        text = wait.text(
+            for: task.serviceName, obstacle: text, creates: rules.contains { $0.need.creation != .never },
+            isFile: rules.contains { $0.need.expectsFile || $0.state(on: wait.node).isFile })
+        text += noteOnOtherPaths(than: wait, of: task, plan)
         if let folder = tables.awaitedFolder(around: wait.path) {
             let node = wait.reason == .onlyInBackup ? wait.hostname + "/" : ""
             text += "; \(Remedy.restoreVolume(node + folder)) brings its backup back"
@@ -185,6 +188,24 @@ extension SchedulingRound {
         // The cause would cancel a move of the task's volumes.
         if wait.isTransient, task.status.cause != .folderUnavailable { return batch.explain(task, text, now: now) }
         batch.explain(task, text, wait.cause, now: now)
+    }
+
+    /// A message suffix about what else the task needs to leave the node of the folder.
+    private func noteOnOtherPaths(than wait: FolderWait, of task: ClusterTask, _ plan: PathPlan) -> String {
+        let open = loads.map(\.id).filter { $0 != wait.node && isOpen($0, to: task) }
+        if let node = open.first(where: { !plan.barred.contains($0) && !plan.missingPaths(on: [$0]).isEmpty }) {
+            return "; node \(tables.nodes[node]?.hostname ?? "") lacks only \(plan.missingPaths(on: [node]).pathList)"
+        }
+        let alike = plan.waits.filter { $0.reason == wait.reason && $0.node == wait.node && $0.path != wait.path }
+        let note = alike.isEmpty ? "" : "; the same goes for \(alike.map(\.path).pathList)"
+        return note + plan.noteOnMissingPaths(on: open)
+    }
+
+    /// A message suffix for a task that no node takes.
+    func noteOnPaths(of task: ClusterTask) -> String {
+        let available = loads.filter(\.node.isAvailable).map(\.id)
+        guard let paths = folders.plans[task.id]?.missingPaths(on: available), !paths.isEmpty else { return "" }
+        return "; its node must have \(paths.pathList)"
     }
 
     /// Gives an assigned task its order to create folders, and returns the changes of their records.

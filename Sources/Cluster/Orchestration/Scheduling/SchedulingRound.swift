@@ -217,7 +217,7 @@ struct SchedulingRound {
         }
         let note = task.spec.placement.avoidsManagers ? "; confined tasks do not run on managers" : ""
         return PlacementExplanation(refusals: refusals).description + (companies[task.serviceID]?.fault ?? "") + note
-            + noteOnOwner
+            + noteOnOwner + noteOnPaths(of: task)
     }
 
     /// A message suffix about the task's predecessor.

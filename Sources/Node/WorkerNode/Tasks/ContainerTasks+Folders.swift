@@ -32,7 +32,7 @@ extension ContainerTasks {
                     !File.exists(sockets.source(ofBind: path, isConfined: spec.isConfined))
                 else { continue }
                 guard task.createdFolders.contains(where: { $0.pathNames.starts(with: path.pathNames) }) else {
-                    throw TaskFailure(missing: path, TaskFailure.bindRemedy)
+                    throw TaskFailure(missing: path, TaskFailure.bindRemedy(expectsFile: mount.expectsFile))
                 }
                 // The machine may have been restarted since it answered the managers.
                 if FolderProbe.state(of: path, try FolderProbe.Disks()).isUnmounted {
@@ -84,7 +84,9 @@ extension ContainerTasks {
 }
 
 extension TaskFailure {
-    static let bindRemedy = "put it on a node that may run the task, or create a new folder there with mkdir"
+    static func bindRemedy(expectsFile: Bool) -> String {
+        "put it on a node that may run the task" + (expectsFile ? "" : ", with mkdir if it is a new folder")
+    }
 
     fileprivate init(missing path: String, _ remedy: String) {
         self.init(Failure(.failedPrecondition, "bind source path does not exist: \(path): \(remedy)"), .bindMissing)

@@ -109,7 +109,9 @@ extension ContainerTasks {
             isNative: image.config.platform.architecture == ImagePlatform.host.architecture)
         let cause = diagnosis.cause(of: launch)
         guard cause == .bindMissing else { return TaskFailure(error, cause) }
-        return TaskFailure(Failure(.failedPrecondition, "\(launch): \(TaskFailure.bindRemedy)"), cause)
+        let mount = diagnosis.spec.mounts.first { $0.boundPath == launch.subject }
+        let remedy = TaskFailure.bindRemedy(expectsFile: mount?.expectsFile == true)
+        return TaskFailure(Failure(.failedPrecondition, "\(launch): \(remedy)"), cause)
     }
 
     /// Creates the task's container.

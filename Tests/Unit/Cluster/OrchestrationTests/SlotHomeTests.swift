@@ -121,7 +121,8 @@ import Testing
         try settle(&world)
         try world.observe(old, .shutdown)
         try settle(&world)
-        let reason = "its volumes are on node n1, which is drained; `swarmctl volume move` takes them to another node"
+        let reason =
+            "its volumes are on node n1, which is drained; `swarmctl volume move VOLUME NODE` takes them to another node"
         #expect(world.active(db).map(\.status.error) == [reason])
         try world.update(db) { $0.labels = [:] }
         try settle(&world)

@@ -66,7 +66,7 @@ import Testing
         return tasks[0].status.error
     }
 
-    private static let move = "; `swarmctl volume move` takes them to another node"
+    private static let move = "; `swarmctl volume move data NODE` takes them to another node"
     private static let wayOut = "; with the label swarm.sticky=false it starts elsewhere, on empty ones"
 
     @Test(arguments: [true, false]) func aTaskWaitsForTheDrainedNodeThatHasItsVolume(isTold: Bool) throws {
@@ -151,7 +151,8 @@ import Testing
         try drain(&world, 2, .pause)
         let db = try database(&world)
         try settle(&world)
-        #expect(try wait(of: db, in: world) == "its volumes are on node n3, which is paused" + Self.move + Self.wayOut)
+        let move = "; `swarmctl volume move n3/data NODE` takes them to another node"
+        #expect(try wait(of: db, in: world) == "its volumes are on node n3, which is paused" + move + Self.wayOut)
         // A user removes the volume on that node, which leaves only the older one.
         try tell(&world, 2)
         try settle(&world)
