@@ -35,18 +35,21 @@ extension StagedFiles {
     private static func missingSources(of plan: StackPlan, _ engine: EngineClient) async -> [ComposeWarning] {
         let isLocal = if case .socket = engine.endpoint { true } else { false }
         if isLocal, ((try? await engine.nodeNames())?.count ?? 0) < 2 { return [] }
-        let binds = plan.services.filter { !isLocal || !$0.spec.task.placement.namesNode }.flatMap { service in
+        let services = plan.services.filter { !isLocal || !$0.spec.task.placement.namesNode }
+        return services.flatMap { service -> [ComposeWarning] in
             // Data cannot be shipped.
-            service.relativeBinds.filter {
+            let binds = service.relativeBinds.filter {
                 !$0.asksToWrite && !service.spec.createdBindTargets.contains($0.target)
                     && !service.spec.task.container.servesDatabase(at: $0.target)
                     && [.file, .folder].contains(DataFolders.source(at: $0.path, in: nil))
             }
-        }
-        return binds.map {
-            ComposeWarning(
-                "a relative bind is a path on this machine, which other nodes may not have: if the service only reads "
-                    + "it, mount it with :ro, and add --ship-files to copy it to them", at: $0.place, cause: .hint)
+            let readOnly = service.spec.task.container.mounts.filter(\.readOnly).map(\.target)
+            return binds.map { bind in
+                let step = readOnly.contains(bind.target) ? "" : "if the service only reads it, mount it with :ro, and "
+                return ComposeWarning(
+                    "a relative bind is a path on this machine, which other nodes may not have: \(step)add "
+                        + "--ship-files to copy it to them", at: bind.place, cause: .hint)
+            }
         }
     }
 }

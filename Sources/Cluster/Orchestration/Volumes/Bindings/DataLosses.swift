@@ -160,7 +160,7 @@ extension Service {
             if let dataTime = loss.dataTime {
                 let text =
                     "\(spec.name).\(loss.slot) has gone on with the standby copy of volume \(loss.volume), which has the "
-                    + "data of \(dataTime.rfc3339), and lacks what was written on \(place) after that"
+                    + "data of \(dataTime.rfc3339.prefix(19))Z, and lacks what was written on \(place) after that"
                 return (loss.time, text)
             }
             let data =
