@@ -1,5 +1,6 @@
 """Replicas that mount one named volume see the same files, as under Compose, unless they ask for several nodes."""
 
+import re
 from typing import Any
 
 from replica_data import service
@@ -51,6 +52,24 @@ class ReplicasOnOneVolume(ReplicaCase):
         self.assertIn(f"run on node {self.other_than(home)}, {JOINED}", self.up(3).output)
         self.assert_all_see_it(self.other_than(home), 3)
 
+    def test_new_replicas_join_an_old_copy_that_the_service_has_returned_to(self) -> None:
+        self.up(3)
+        home, volume = self.upload(), f"{self.name}_uploads"
+        self.swarmctl("volume", "move", volume, self.other_than(home))
+        self.assert_all_see_it(self.other_than(home), 3)
+        self.swarmctl("exec", f"{self.web}.1", "touch", "/uploads/mistake")
+        eventually(lambda: self.assertIn(f"{volume}-old-", self.swarmctl("volume", "ls", "--cluster").text))
+        copy = f"{home}/" + re.findall(rf"{volume}-old-\w+", self.swarmctl("volume", "ls", "--cluster").text)[0]
+        self.fails_with(f"service scale {self.web}=1", self.swarmctl, "volume", "use", self.web, copy)
+        self.swarmctl("service", "scale", f"{self.web}=1")
+        self.swarmctl("volume", "use", self.web, copy)
+        self.assertIn(f"run on node {home}, {JOINED}", self.swarmctl("service", "scale", f"{self.web}=2").stderr)
+        self.assert_all_see_it(home, 2)
+        # The third replica has last run on the other node, and returns when no other one runs.
+        self.swarmctl("service", "scale", f"{self.web}=0")
+        self.swarmctl("service", "scale", f"{self.web}=3")
+        self.assert_all_see_it(home, 3)
+
     def test_a_first_deployment_and_its_update_stay_on_one_node(self) -> None:
         order = {"update_config": {"order": "start-first", "monitor": "1s", "parallelism": 0}}
         printed = self.up(3, order).output
@@ -86,6 +105,10 @@ class ReplicasOnOneVolume(ReplicaCase):
         self.assertEqual(self.places(), ["n1", "n1", "n2", "n2"])
         self.assertIn(SPLIT, printed)
         self.assertNotIn(JOINED, printed)
+        self.swarmctl("service", "scale", f"{self.web}=1")
+        home = self.places()[0]
+        self.assertIn(f"run on node {home}, {JOINED}", self.swarmctl("service", "scale", f"{self.web}=4").stderr)
+        self.assertEqual(self.places(), [home] * 4)
 
     def test_one_replica_for_each_node_spreads(self) -> None:
         self.assertNotIn(JOINED, self.up(2, {"placement": {"max_replicas_per_node": 1}}).output)

@@ -36,16 +36,25 @@ extension ClusterTables {
             }
             if !own.isEmpty { holders[node.id] = own }
         }
+        // A node reports the data that a user has chosen only after it has prepared the task.
+        for binding in service.volumeBindings where binding.choice != nil && names.contains(binding.volume) {
+            guard activeTasks(of: service.id).contains(where: { $0.nodeID == binding.node }) else { continue }
+            holders[binding.node] = holders[binding.node] ?? []
+        }
         if holders.count < 2 { return holders.keys.first.map(CommonPlace.node) ?? .open }
         // A user has restored the volume, because its node is down.
         let restored = holders.filter { $0.value.contains { $0.data?.origin == .restore } }.keys
         let reachable = holders.keys.filter { nodes[$0]?.status.state != .down }
         if restored.count == 1, Array(restored) == reachable { return .node(reachable[0]) }
-        let used = nodesOfReplicas(of: service).filter { holders[$0] != nil }
+        let replicas = nodesOfReplicas(of: service)
+        let used = replicas.present.filter { holders[$0] != nil }
         if let node = used.first { return used.count == 1 ? .node(node) : .spread }
+        let former = replicas.returning.filter { holders[$0] != nil }
+        if former.count == 1, let node = former.first { return .node(node) }
         // The volumes of spread replicas have outlasted their stack, or have come back from backups.
         let users = holders.values.compactMap { $0.first { $0.isOf(service: service.spec.name) }?.usedBy }
-        if Set(users).count > 1 || restored.count > 1 { return .spread }
+        let isUsedApart = former.count > 1 || Set(users).count > 1
+        if isUsedApart && !haveOneOrigin(holders.values) || restored.count > 1 { return .spread }
         let ranks = holders.map { node, volumes in (volumes.count, volumes.map(\.usedAt).max() ?? .zero, node) }
         return ranks.max(by: <).map { .node($0.2) } ?? .open
     }
@@ -79,8 +88,26 @@ extension ClusterTables {
     }
 
     /// The nodes of the active tasks, and for a task without one, the node of its slot's last container.
-    private func nodesOfReplicas(of service: Service) -> Set<NodeID> {
-        Set(activeTasks(of: service.id).compactMap { $0.nodeID ?? lastContainer(in: TaskSlot(of: $0))?.nodeID })
+    ///
+    /// - Returns: separately those of slots that were scaled away, because the others may have changed nodes since.
+    private func nodesOfReplicas(of service: Service) -> (present: Set<NodeID>, returning: Set<NodeID>) {
+        var present: Set<NodeID> = []
+        var returning: Set<NodeID> = []
+        for task in activeTasks(of: service.id) {
+            if let node = task.nodeID {
+                present.insert(node)
+            } else if let last = lastContainer(in: TaskSlot(of: task)), let node = last.nodeID {
+                if last.desiredState == .remove { returning.insert(node) } else { present.insert(node) }
+            }
+        }
+        return (present, returning)
+    }
+
+    /// Whether all nodes have states of the same data, as after a return to an old copy. Spread replicas begin their own.
+    private func haveOneOrigin(_ holders: some Sequence<[NodeVolume]>) -> Bool {
+        let lineages = holders.map { Set($0.compactMap { $0.data?.identity.lineage }) }
+        guard let first = lineages.first else { return false }
+        return first.contains { lineage in lineages.allSatisfy { $0.contains(lineage) } }
     }
 
     /// Says where further replicas run, if other nodes would take them.

@@ -102,6 +102,12 @@ private struct UseRequest {
                 SlotMount.inheriting(source, by: service, slot: $0)
             }
         }
+        if all.isEmpty, tables.keepsTogether(service) {
+            throw Failure(
+                .failedPrecondition,
+                "the replicas of \(name) share their volumes: run \(Remedy.scale(name, 1)) first, choose the "
+                    + "data, and then scale up again")
+        }
         guard !all.isEmpty else {
             throw Failure(
                 .failedPrecondition,
