@@ -25,7 +25,7 @@ struct StackStop: WaitingCommand {
         let losses: StopLosses = try await StopLosses(ofStack: name, engine)
         if !losses.sentences.isEmpty { Console.warning(([StopLosses.rule] + losses.sentences).joined(separator: "\n")) }
         if losses.areLarge, !yes, LocalTerminal.isInput, try !Console.confirms("Stop anyway? [y/N] ") {
-            throw Declined()
+            throw CommandFailure("nothing was stopped")
         }
         try await engine.stop(stack: name)
         if wait.detach { return Console.line(name) }
