@@ -33,11 +33,25 @@ extension Agent {
         return record.task.spec.predefinedNetwork != .host && mayPrepareData(record)
     }
 
+    /// A database's entry point has become its server, so the import is over even if that server opens no TCP port.
+    public mutating func onServerProcess(_ id: TaskID) { records[id]?.importFolders = [] }
+
+    /// Keeps a database from counting as up during its import, in which `pg_isready` succeeds at the Unix socket.
+    func holdDuringImport(_ status: inout TaskStatus, of record: TaskRecord, now: Instant) {
+        guard !record.importFolders.isEmpty, let startedAt = ports[record.task.id]?.startedAt,
+            now - startedAt < AgentLimits.conversionTimeout
+        else { return }
+        status.state = .starting
+        status.isServing = false
+        status.message = "waiting until the new database listens"
+    }
+
     /// Whether the end of a task has cut short the first start of its service. The images of databases import only
     /// into an empty folder, so the next task would serve what this one has left.
     ///
     /// - Parameter exit: nil if the container is lost.
     func killsSetUp(of record: TaskRecord, _ exit: ContainerExit?, wallClock: Timestamp) -> Bool {
+        if exit?.leftPartialImport == true { return true }
         guard record.task.isOfFirstVersion, record.isRunning, record.isWantedRunning, mayPrepareData(record) else {
             return false
         }
@@ -76,6 +90,9 @@ extension TaskStatus {
 
 extension ClusterTask {
     var isOfFirstVersion: Bool { serviceVersion <= 1 }
+
+    /// Whether a ``PortMonitor`` tells when the task's own program listens.
+    var showsEndOfImport: Bool { !isOfJob && !networks.isEmpty && spec.predefinedNetwork != .host }
 
     /// Whether the task can write to files that outlast it. An anonymous volume counts once it is known to have data.
     var hasWritableData: Bool {

@@ -316,14 +316,17 @@ public struct Agent: Sendable {
     ///   - logDriver: the effective driver; nil keeps the service's.
     ///   - cause: why the preparation failed, if it did.
     ///   - sharesSlotVolume: the container has inherited an anonymous volume that another task still has.
+    ///   - newDatabaseFolders: see ``TaskRecord/importFolders``.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
         hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, subject: String = "",
-        imagePorts: Set<UInt16> = [], sharesSlotVolume: Bool = false, now: Instant, wallClock: Timestamp
+        imagePorts: Set<UInt16> = [], sharesSlotVolume: Bool = false, newDatabaseFolders: [String] = [],
+        now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .preparing else { return [] }
         records[id]?.imagePorts = imagePorts
         records[id]?.sharesSlotVolume = sharesSlotVolume
+        records[id]?.importFolders = record.task.showsEndOfImport && !imagePorts.isEmpty ? newDatabaseFolders : []
         if let imageHealthcheck {
             records[id]?.healthcheck = (record.healthcheck ?? Healthcheck(test: [])).completed(by: imageHealthcheck)
         }

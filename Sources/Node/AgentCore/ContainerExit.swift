@@ -17,6 +17,8 @@ public struct ContainerExit: Hashable, Sendable {
     public var wasToldToStop = false
     /// Whether swarmd killed it because it had not exited within its grace period.
     public var outlastedGrace = false
+    /// Whether it has left files in its ``TaskRecord/importFolders``.
+    public var leftPartialImport: Bool = false
 
     public init(
         code: Int32, error: String = "", wasOutOfMemory: Bool = false, startedAt: Timestamp? = nil,

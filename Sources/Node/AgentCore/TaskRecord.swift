@@ -38,6 +38,8 @@ public struct TaskRecord: Hashable, Sendable {
     var isDeferred = false
     /// A port, or a check that passes after the time for it, shows that the program has prepared its data. Not saved.
     var hasListened: Bool = false
+    /// The node's paths of a database server's data, from its start without files until its import is over. Not saved.
+    public internal(set) var importFolders: [String] = []
     enum ServerSearch { case due, underWay, foundNone }
     var serverSearch = ServerSearch.due
 

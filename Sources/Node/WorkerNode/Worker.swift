@@ -639,7 +639,8 @@ public actor Worker {
                 id, result.map(\.status).mapError(\.failure), imageHealthcheck: prepared?.imageHealthcheck,
                 hasEmptyStorage: prepared?.hasEmptyStorage == true, logDriver: prepared?.logDriver, cause: result.cause,
                 subject: result.subject, imagePorts: prepared?.imagePorts ?? [],
-                sharesSlotVolume: prepared?.sharesSlotVolume == true, now: Clock.now, wallClock: Clock.wallTime))
+                sharesSlotVolume: prepared?.sharesSlotVolume == true,
+                newDatabaseFolders: prepared?.newDatabaseFolders ?? [], now: Clock.now, wallClock: Clock.wallTime))
     }
 
     private func start(_ id: TaskID) {
@@ -685,6 +686,9 @@ public actor Worker {
     private func scanPorts(of id: TaskID) async {
         guard !isStopped, agent[id]?.phase == .running else { return }
         let ports = await runtime.listeningPorts(of: id)
+        if let record = agent[id], !record.importFolders.isEmpty, runtime.hasBecomeServer(record.task) {
+            agent.onServerProcess(id)
+        }
         let directives = agent.onPorts(
             id, ports?.open, local: ports?.local ?? [:], now: Clock.now, wallClock: Clock.wallTime)
         // Most scans change nothing. They skip resetting the timer, which looks at every task.
@@ -710,7 +714,10 @@ public actor Worker {
         }
         waits[id] = Task { [runtime, log] in
             do {
-                let exit = try await runtime.waitForExit(of: id)
+                var exit = try await runtime.waitForExit(of: id)
+                if let folders = self.agent[id]?.importFolders, !folders.isEmpty {
+                    exit.leftPartialImport = await runtime.hasFiles(in: folders)
+                }
                 self.noteWrites(of: id, to: await runtime.finalWrites(of: id))
                 self.exited(id, exit)
             } catch {

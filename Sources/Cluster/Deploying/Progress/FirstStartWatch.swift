@@ -47,14 +47,15 @@ public struct FirstStartWatch: Sendable {
         if case .failed = progress.verdict { return }
         if progress.isJob { return }
         for task in progress.running { seen[task.id] = min(now, seen[task.id]?.lowerBound ?? now)...now }
-        let tasks = service.tasks.filter(\.isCurrent)
-        for task in tasks where task.findings.contains(.killedSetUp) {
+        // An update may have stopped the import of the former version.
+        for task in service.tasks where task.findings.contains(.killedSetUp) {
             // A kill before this wait has failed an earlier deployment, and the user has chosen to go on.
             guard isNew || task.since.map({ date - $0 <= now }) == true else { continue }
             let texts: [String] = [task.error(or: task.state.name)] + TaskFindings.killedSetUp.texts()
             progress.verdict = .failed("\(task.name): " + texts.joined(separator: "; "))
             return
         }
+        let tasks = service.tasks.filter(\.isCurrent)
         for task in tasks where task.state == .failed {
             guard isNew && countsAllFailures || uptime(of: task) >= WaitLimits.settleTime, !hasPeers,
                 uptime(of: task) < period

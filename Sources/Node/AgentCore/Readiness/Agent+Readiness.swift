@@ -13,6 +13,7 @@ extension Agent {
         if open?.isEmpty == false || !local.isEmpty && records[id]?.task.isOfFirstVersion == false {
             records[id]?.hasListened = true
         }
+        if open?.isEmpty == false { records[id]?.importFolders = [] }
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
         ports[id]?.onScan(open, local: local, now: now)
         if ports[id]?.hasRequest == true, case let listen = dependenciesListen(record.task) {
@@ -91,6 +92,7 @@ extension Agent {
             // Undo the last verdict on the ports.
             (status.state, status.isServing, status.message, status.error) = (.running, true, "started", "")
             status.cause = nil
+            holdDuringImport(&status, of: record, now: now)
         }
         status = withReadiness(status, of: id)
         // A restarted daemon knows no other tasks before its first assignments, and leaves the clients where they are.

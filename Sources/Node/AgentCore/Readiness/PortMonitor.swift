@@ -5,7 +5,7 @@ import Primitives
 struct PortMonitor: Sendable {
     private let routed: Set<UInt16>
     private let entry: Set<UInt16>
-    private let startedAt: Instant
+    let startedAt: Instant
     /// Added to all waiting times, so that a task that served before swarmd restarted does not wait again.
     private let waited: Duration
     private var open: Set<UInt16>

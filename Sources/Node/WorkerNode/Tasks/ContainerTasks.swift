@@ -222,6 +222,7 @@ public final class ContainerTasks: Sendable {
             configuration.isTransient = true
         }
         await reportMissing(configuration.limits, of: task)
+        let newFolders: [String] = await newDatabaseFolders(of: own.spec.container, in: configuration)
         let made = try await make(configuration, for: task)
         steps.begin(nil)
         let awaitsAddress = task.desiredState < .running && task.networks.contains(where: \.isInherited)
@@ -250,7 +251,7 @@ public final class ContainerTasks: Sendable {
             status: status, imageHealthcheck: image.config.healthcheck.map(Healthcheck.init),
             hasEmptyStorage: made.hasEmptyStorage, logDriver: own.spec.logDriver,
             imagePorts: ExposedPorts.tcp(among: image.config.exposedPorts),
-            sharesSlotVolume: volumes.sharesSlotVolume(id))
+            sharesSlotVolume: volumes.sharesSlotVolume(id), newDatabaseFolders: newFolders)
     }
 
     /// The task's container, in any state; nil unless this run of the daemon created it or found it running.
@@ -472,6 +473,8 @@ struct PreparedContainer {
     var imagePorts: Set<UInt16>
     /// It has inherited an anonymous volume that another task still has.
     var sharesSlotVolume: Bool
+    /// See ``TaskRecord/importFolders``.
+    var newDatabaseFolders: [String] = []
 }
 
 extension Healthcheck {
