@@ -109,6 +109,41 @@ class WrittenFolders(CheckoutCase):
         self.swarmctl("service", "scale", f"{self.name}_shrunk=2")
         self.assertEqual(self.places("shrunk"), ["n1", "n1"])
 
+    def test_the_remedies_name_a_file_that_the_other_node_lacks(self) -> None:
+        def file(key: str) -> str:
+            self.on("n2", "sh", "-c", f"echo 1 >{self.disk}/{key}.conf")
+            return f"{self.disk}/{key}.conf:/{key}.conf:ro"
+
+        self.on("n2", "mkdir", self.disk / "data", self.disk / "logs")
+        folders = (f"{self.disk}/data:/d", f"{self.disk}/logs:/logs")
+        self.begin_on_n2(
+            db=service("v:/d", file("db"), script=COUNT),
+            site=service(*folders, file("site"), script=f"{COUNT}; touch /logs/access"),
+            proxy=self.checkout("proxy", COUNT, file("proxy")),
+        )
+        notice = self.swarmctl("node", "drain", "n2").stderr
+        move = f"volume move {self.name}_v NODE"
+        self.assertRegex(notice, f"_db stops: no other node has {self.disk}/db.conf; .*{move}")
+        self.assertRegex(notice, f"_site stops: its folders {self.disk}/data and {self.disk}/logs stay .*/site.conf")
+        self.assertRegex(notice, "_proxy stops: .*/proxy.conf")
+
+        self.says("site", f"{self.disk}/logs; the new node must also have {self.disk}/site.conf")
+        self.becomes(lambda: self.places("site"), [])
+        for path in ("data", "logs"):
+            self.copy(path, "n1")
+        self.says("site", f"node n1 lacks only {self.disk}/site.conf")
+        self.says("proxy", f"the new node must also have {self.disk}/proxy.conf")
+        self.swarmctl("volume", "release", "-d", f"{self.name}_proxy", "n2")
+        self.says("proxy", f"its node must have {self.disk}/proxy.conf")
+        self.says("db", f"{move}` takes them to another node; the new node must have {self.disk}/db.conf")
+        self.assertNotIn("mkdir", self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_db").text)
+
+        for key in ("db", "site", "proxy"):
+            self.copy(f"{key}.conf", "n1")
+        self.swarmctl(*move.replace("NODE", "n1").split())
+        self.becomes(lambda: [self.places(key) for key in ("db", "site", "proxy")], [["n1"]] * 3)
+        self.becomes(lambda: [self.starts(key) for key in ("db", "site", "proxy")], [2, 2, 1])
+
     def test_a_writer_waits_for_its_lost_node_until_it_is_released(self) -> None:
         self.begin_on_n2(
             vault=self.checkout("vault"), web=self.checkout("web", **STICKY), config=self.checkout("config", "true")
