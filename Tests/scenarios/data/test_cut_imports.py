@@ -21,7 +21,7 @@ CUT = "its data may be incomplete"
 
 
 class CutImports(LabCase):
-    budget_seconds, at_once = 90, 6
+    budget_seconds, at_once = 90, 7
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -68,6 +68,14 @@ class CutImports(LabCase):
         self.assertNotIn(CUT, failed.output)
         self.deploy(self.file("true"), "--timeout=40s")
         self.assertEqual((self.rows(), self.is_reported()), ("whole", False))
+
+    def test_an_import_without_a_check_holds_the_deployment_but_no_dependent(self) -> None:
+        file = self.file("sleep 9999")
+        del file["services"]["db"]["healthcheck"]
+        file["services"]["web"] = {"image": IMAGE, "init": True, "command": "sleep 9999", "depends_on": ["db"]}
+        waiting = self.deploy(file, "--timeout=12s", must_succeed=False)
+        self.assertEqual(waiting.status, 3, waiting.output)
+        self.assertNotIn("has not started", waiting.output)
 
     def serve_without_tcp(self, init: bool) -> None:
         self.deploy(self.file(CHECKS, init, NO_TCP="1"), "--timeout=40s")

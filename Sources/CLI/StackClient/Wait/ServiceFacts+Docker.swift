@@ -29,6 +29,12 @@ extension ServiceFacts {
         (updatedAt, isAsleep, isStopped) = (Timestamp(rfc3339: service.UpdatedAt), service.isAsleep, service.isStopped)
         (exhaustedTasks, self.isAsRequested) = (service.ExhaustedTasks, isAsRequested)
         isScheduled = labels.keys.contains(where: JobSchedule.isLabel)
+        if let stated = spec.TaskTemplate?.ContainerSpec {
+            var container = ContainerSpec(image: stated.Image ?? "")
+            container.command = stated.Command ?? []
+            container.arguments = stated.Args ?? []
+            isDatabase = container.runsDatabaseServer
+        }
         exposedPorts = ExposedPorts.ports(in: labels[ExposedPorts.label])
         for port in service.claimedPorts where port.protocol == .tcp { exposedPorts.insert(port.targetPort) }
         activity = service.activities(of: tasks.filter { $0.Status.Err?.isEmpty != false }).first?.line

@@ -38,7 +38,7 @@ enum DependencyState: Hashable {
         } else if isTimed {
             self = .waiting(progress.summary)
         } else {
-            let count = Set(fresh.filter { $0.meets(condition) }.map(\.place)).count
+            let count = Set(fresh.filter { $0.meets(condition, isDatabase: service.isDatabase) }.map(\.place)).count
             let goal =
                 switch service.mode {
                 case .replicated(let count), .job(let count?): count
@@ -56,8 +56,10 @@ extension TaskFacts {
     fileprivate var place: String { replica.isEmpty ? id : replica }
     fileprivate var runsUnchecked: Bool { state == .running && health == .none && isReady == nil }
 
-    fileprivate func meets(_ condition: ServiceProcedure.Dependency.Condition) -> Bool {
+    fileprivate func meets(_ condition: ServiceProcedure.Dependency.Condition, isDatabase: Bool) -> Bool {
         switch condition {
+        // A new database stays `starting` during its import, although its container runs.
+        case .started where isDatabase && state == .starting && knownCause == .portUnopened: true
         // A task stays `starting` until its health check passes. If it reports a health status, its container runs.
         case .started: [.running, .complete, .failed].contains(state) || state == .starting && health != .none
         // A running task has passed its health check, except after a restart of its node's daemon, which checks it again.

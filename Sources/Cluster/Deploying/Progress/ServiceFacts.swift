@@ -39,6 +39,8 @@ public struct ServiceFacts: Hashable, Sendable {
     /// Whether its stack is stopped.
     public var isStopped = false
     public var isScheduled = false
+    /// ``ContainerSpec/runsDatabaseServer``.
+    public var isDatabase: Bool = false
     /// The TCP ports of its file's `expose` and `ports`.
     public var exposedPorts: Set<UInt16> = []
     /// The IDs of the failed tasks whose replicas have used up their restarts; nil if the managers do not say.

@@ -46,6 +46,7 @@ extension ClusterTables {
             service.meta.updatedAt, service.spec.canary, service.isAsleep
         )
         (facts.isScheduled, facts.isStopped) = (service.spec.schedule != nil, isStopped(service))
+        facts.isDatabase = service.spec.task.container.runsDatabaseServer
         facts.exposedPorts = ExposedPorts.ports(in: service.spec.labels[ExposedPorts.label])
         for port in service.spec.ports where port.protocol == .tcp { facts.exposedPorts.insert(port.targetPort) }
         if let old = service.previousSpec?.task.container, case let new = service.spec.task.container {
