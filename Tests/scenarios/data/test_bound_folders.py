@@ -99,6 +99,8 @@ class OtherFolders(DiskCase):
 
         for node in self.nodes:
             self.on(node, "sh", "-c", f"cd {self.disk}; mkdir one two; touch one/log two/log file")
+        # Files of one size and one second count as copies.
+        self.on("n2", "sh", "-c", f"echo newer >{self.disk}/file")
         self.write("shared/log", "")
         self.set("n1", "pause")
         self.up(
