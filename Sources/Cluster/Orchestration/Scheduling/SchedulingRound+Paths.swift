@@ -66,6 +66,12 @@ extension SchedulingRound {
             return true
         }
         folders.plans[task.id] = plan
+        // The slot's last task must not draw this one back to a folder that it was released from.
+        if service.spec.isSticky, let last = data[task.id]?.claims[.folder],
+            plan.rules.contains(where: { $0.hasLeft(last) })
+        {
+            data[task.id]?.claims[.folder] = nil
+        }
         let isRanked =
             service.spec.mode == .replicated(1) || task.isOfJob || plan.creates
             || service.spec.isSticky && plan.rules.contains(where: \.isReleased)
