@@ -131,7 +131,7 @@ class WrittenFolders(CheckoutCase):
         self.becomes(lambda: self.places("site"), [])
         for path in ("data", "logs"):
             self.copy(path, "n1")
-        self.says("site", f"node n1 lacks only {self.disk}/site.conf")
+        self.says("site", f"its node must have {self.disk}/site.conf")
         self.says("proxy", f"the new node must also have {self.disk}/proxy.conf")
         self.swarmctl("volume", "release", "-d", f"{self.name}_proxy", "n2")
         self.says("proxy", f"its node must have {self.disk}/proxy.conf")
