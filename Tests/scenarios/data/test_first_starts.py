@@ -92,7 +92,12 @@ class FirstImportsOfServers(LabCase):
         sql = "SELECT pg_sleep(4); CREATE TABLE busy (); SELECT pg_sleep(10); DROP TABLE busy"
         self.serve("postgres", 15, "/var/lib/postgresql/data", test, sql, POSTGRES_PASSWORD="secret")
         ask = ("exec", f"{self.name}_db.1", "psql", "-U", "postgres", "-Atc", "TABLE orders")
-        self.becomes(lambda: self.swarmctl(*ask).text, "7", seconds=60)
+        self.assertEqual(self.swarmctl(*ask).text, "7")
+
+    def test_postgres_whose_script_has_an_error(self) -> None:
+        server = ("postgres", 15, "/var/lib/postgresql/data", "pg_isready", "CREATE TABLE customers (); CREATE TABEL")
+        with self.assertRaisesRegex(AssertionError, KILLED):
+            self.serve(*server, POSTGRES_PASSWORD="secret")
 
     def test_mariadb_that_listens_only_after_its_import(self) -> None:
         variables = {"MARIADB_ROOT_PASSWORD": "secret", "MARIADB_DATABASE": "shop"}
