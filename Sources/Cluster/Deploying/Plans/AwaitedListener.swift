@@ -25,15 +25,16 @@ struct AwaitedListener {
             let hasPassed =
                 task.health == .healthy || task.isReady == true || service.tasks.contains(where: \.isRunningAndReady)
             if !open.isEmpty, exposed.isDisjoint(with: open) { exposed = Set(open) }
-            guard !exposed.isEmpty, open.isEmpty || !hasPassed, let start = task.since,
-                date - start < WaitLimits.listenTimeout + waited
-            else { continue }
+            guard !exposed.isEmpty, open.isEmpty || !hasPassed, let start = task.since else { continue }
+            // An import that is still under way is worth another wait.
+            let age: Duration = service.isDatabase && task.isHeldForImport ? min(date - start, waited) : date - start
+            guard age < WaitLimits.listenTimeout + waited else { continue }
             // A worker may share the image of a server. Its former versions have then run without these ports.
             let former = service.tasks.filter { !$0.isCurrent && $0.state >= .running && $0.state != .rejected }
             let hasListened = former.contains { !exposed.isDisjoint(with: $0.listeningPorts ?? []) }
             guard former.isEmpty || hasListened || former.contains(where: { $0.state == .failed }) else { continue }
             ports = exposed.sorted().map(\.description).joined(separator: " or ")
-            isOverdue = max(date - start, waited - WaitLimits.startTimeout) >= WaitLimits.listenTimeout
+            isOverdue = max(age, waited - WaitLimits.startTimeout) >= WaitLimits.listenTimeout
             return
         }
         return nil

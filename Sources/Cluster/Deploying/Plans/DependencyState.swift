@@ -53,13 +53,14 @@ enum DependencyState: Hashable {
 }
 
 extension TaskFacts {
+    /// For a database: it stays `starting` during its first import, although its container runs and no check fails.
+    var isHeldForImport: Bool { state == .starting && health != .starting && knownCause == .portUnopened }
     fileprivate var place: String { replica.isEmpty ? id : replica }
     fileprivate var runsUnchecked: Bool { state == .running && health == .none && isReady == nil }
 
     fileprivate func meets(_ condition: ServiceProcedure.Dependency.Condition, isDatabase: Bool) -> Bool {
         switch condition {
-        // A new database stays `starting` during its import, although its container runs.
-        case .started where isDatabase && state == .starting && knownCause == .portUnopened: true
+        case .started where isDatabase && isHeldForImport: true
         // A task stays `starting` until its health check passes. If it reports a health status, its container runs.
         case .started: [.running, .complete, .failed].contains(state) || state == .starting && health != .none
         // A running task has passed its health check, except after a restart of its node's daemon, which checks it again.

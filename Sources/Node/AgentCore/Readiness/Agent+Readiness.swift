@@ -28,7 +28,9 @@ extension Agent {
     }
 
     func nextScan(of id: TaskID, now: Instant) -> [Directive] {
-        guard let delay = ports[id]?.scanDelay(among: ports.count, now: now) else { return [] }
+        guard var delay = ports[id]?.scanDelay(among: ports.count, now: now) else { return [] }
+        // Clients reach a new database only after the scan that finds the end of its import.
+        if records[id]?.importFolders.isEmpty == false { delay = min(delay, AgentLimits.awaitedPortScanInterval) }
         return [.scanPorts(id, after: sidecarIDs[id] == nil ? delay : min(delay, AgentLimits.sidecarPortScanInterval))]
     }
 
