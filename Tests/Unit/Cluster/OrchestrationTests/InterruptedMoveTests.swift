@@ -105,7 +105,7 @@ import Testing
     }
 
     @Test mutating func `Two moves become one when a task begins to use the volumes of both`() throws {
-        for node in [1, 2] { try test.set(node, .pause) }
+        for node in [1, 2, 3] { try test.set(node, .pause) }
         let db = try test.deploy()
         try test.deploy("archiver", [TransferWorld.mount("wal")])
         try test.set(1, .active)
