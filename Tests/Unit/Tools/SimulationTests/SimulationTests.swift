@@ -22,14 +22,14 @@ func simulate(_ seed: UInt64, faultSeconds: Int) -> SimulationResult {
         #expect(simulate(seed, faultSeconds: shortFaultSeconds).coverage[.clusterConverged] == 1)
     }
 
-    /// A later version of the store converts its data for ten seconds, and its health check has no start period.
-    @Test func onlyTheFirstVersionOfAStoreIsStoppedForALateCheck() {
+    /// The store's first and later versions prepare their data for seconds, and its health check has no start period.
+    @Test func noVersionOfAStoreIsStoppedForALateCheck() {
         var stops: [String] = []
         let result = Simulation(seed: 9_000_019, faultSeconds: 30) {
             if $0.contains("unhealthy container") { stops.append($0) }
         }.run()
         #expect(result.violation == nil)
-        #expect(!stops.isEmpty && stops.allSatisfy { $0.contains("of version 1:") })
+        #expect(stops == [])
     }
 
     /// Hash seeds differ between processes, and so does the order of every `Set`, `Dictionary` and persistent map.
