@@ -4,8 +4,10 @@ public struct EngineVersion: Hashable, Sendable, Comparable, CustomStringConvert
     public var minor: UInt32
     public var patch: UInt32
 
-    /// The version of this build. Raised after each release, so that a new stored feature gets a version of its own.
+    /// The version of this build. It is raised after each release.
     public static let current = EngineVersion(0, 10, 0)
+    /// The oldest version that this build works with, as a node or as a client.
+    public static let lastRelease: EngineVersion = EngineVersion(0, 9, 0)
 
     public init(_ major: UInt32, _ minor: UInt32, _ patch: UInt32) {
         (self.major, self.minor, self.patch) = (major, minor, patch)
