@@ -25,6 +25,8 @@ public struct ClusterTables: Sendable {
     /// The format of the newest ``StoredFeature`` in any applied transaction, refused ones included; initially 1.
     /// Versions that cannot read this format can load neither the state nor the log after it.
     public private(set) var format: UInt8 = 1
+    /// Whether every node reads the current format, so that new fields may be stored.
+    public var isUpgraded: Bool { format >= StateFormat.current }
 
     private(set) var taskIndexes = TaskIndexes()
     private var serviceNames: TreeDictionary<String, ServiceID> = [:]

@@ -74,12 +74,6 @@ extension ClusterTables {
         }
     }
 
-    /// Whether every manager supports tasks that are prepared while their predecessors run. An older leader would never
-    /// start them.
-    var canPrepareSuccessors: Bool {
-        !roster.managers.contains { $0.runsVersion(before: EngineVersion(0, 3, 0)) }
-    }
-
     /// Whether a task was told to stop and may still run.
     package func isStopping(_ task: ClusterTask) -> Bool {
         guard !task.isActive, !task.isGone, let node = task.nodeID.flatMap({ nodes[$0] }) else { return false }

@@ -30,7 +30,7 @@ struct AddressMemory: Sendable {
     /// - Parameters:
     ///   - used: the addresses in use.
     ///   - isOccupied: whether a task, a container or a service has one of them.
-    ///   - ended: the network's ended tasks, oldest first. They stand in for a record that older leaders do not write.
+    ///   - ended: the network's ended tasks, oldest first. They stand in for a record that is not written yet.
     init(of network: Network, used: [UInt32], isOccupied: Bool, ended: [ClusterTask]) {
         for record in network.knownAddresses where !isMutant("KNOWN_ADDRESSES_FORGOTTEN") {
             if record.absentNodes.isEmpty {

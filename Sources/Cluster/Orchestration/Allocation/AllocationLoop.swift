@@ -81,7 +81,7 @@ public struct AllocationLoop: CachingLoop {
         if tables.nodes.count < 2 { return records }
         let outdated = tables.networks.sorted.filter { !$0.isRemoved && !batch.changes(.network($0.id)) }
             .compactMap { memories[$0.id]?.update(of: $0) }
-        if outdated.isEmpty || StoredFeature.refusal(of: [.knownAddress], in: tables) != nil { return records }
+        if outdated.isEmpty || !tables.isUpgraded { return records }
         for network in outdated { records.add(.update(.network(network), bySpec: false)) }
         return records
     }
@@ -127,8 +127,6 @@ public struct AllocationLoop: CachingLoop {
                 isRelevant = isRelevant || before.attachments != after.attachments
                 // Tasks on a down node do not block their ports, and may hold their service's static address.
                 isRelevant = isRelevant || before.status.state != after.status.state
-                // A service may be waiting for the last node to support virtual IPs.
-                isRelevant = isRelevant || before.description?.engineVersion != after.description?.engineVersion
             case (.secret, _), (_, .secret), (.config, _), (_, .config), (.revision, _), (_, .revision): break
             case (.volume, _), (_, .volume): break
             case (.service(let before), .service(let after)):

@@ -21,7 +21,7 @@ struct SlotAddresses {
     init(_ tables: ClusterTables, _ book: inout AddressBook) {
         self.tables = tables
         let services = tables.servicesByAge { $0.spec.isSticky || !$0.slotAddresses.isEmpty }
-        guard !services.isEmpty, StoredFeature.refusal(of: [.slotAddress], in: tables) == nil else { return }
+        guard !services.isEmpty else { return }
         for service in services {
             let found = current(of: service)
             addresses[service.id] = found

@@ -11,12 +11,9 @@ extension AllocationLoop {
     func giveVirtualIPs(_ tables: ClusterTables, _ book: inout AddressBook, _ batch: inout ChangeBatch) {
         let ingress = tables.ingressNetwork
         let services = tables.servicesByAge { !$0.hasItsVirtualIPs(ingress: ingress, tables) }
-        // Until all nodes support virtual IPs, names resolve to the tasks' addresses.
-        if services.isEmpty || StoredFeature.refusal(of: [.virtualIP], in: tables) != nil { return }
-        let areStableNamesRead = StoredFeature.refusal(of: [.stableName], in: tables) == nil
+        if services.isEmpty { return }
         var reserve: TaskReserve?
         for var service in services {
-            if service.spec.hasStableNames, !areStableNamesRead { continue }
             let former = service.virtualIPs
             service.virtualIPs = []
             for network in service.networksOfVirtualIPs(ingress: ingress)

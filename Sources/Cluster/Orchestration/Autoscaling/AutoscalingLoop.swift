@@ -69,7 +69,7 @@ public struct AutoscalingLoop: TrafficLoop {
             }
             watches[id] = watch
             agenda.wake(id, at: watch.nextLook > now ? watch.nextLook : now + OrchestrationLimits.autoscaleInterval)
-            guard let next, StoredFeature.refusal(of: [.autoscaling], in: tables) == nil else { continue }
+            guard let next else { continue }
             batch.add(.update(.service(service.autoscaled(to: next, from: current, now: now)), bySpec: false))
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)

@@ -39,7 +39,6 @@ extension ClusterTables {
     /// The data that a cluster awaits once it is restored from this state.
     var awaitedAfterRestore: AwaitedData {
         var awaited = cluster?.awaited ?? .blank
-        guard StoredFeature.refusal(of: [.awaitedData], in: self) == nil else { return awaited }
         var counts: [String: Int] = [:]
         for node in nodes.sorted {
             for name in backedUpNames(on: node) {

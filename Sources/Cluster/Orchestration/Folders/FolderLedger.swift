@@ -14,7 +14,6 @@ struct FolderLedger: Sendable {
         note(changes, tables)
         if due.isEmpty { return }
         let services = exchange(&due, with: []).sorted()
-        guard StoredFeature.refusal(of: [.boundFolder], in: tables) == nil else { return }
         let all = tables.storedVolumes { $0.folder != nil }
         let byService = Dictionary(grouping: all, by: \.service)
         for service in services.compactMap({ tables.services[$0] }) {
@@ -39,8 +38,6 @@ struct FolderLedger: Sendable {
                 }
                 if before.status.writtenBinds != after.status.writtenBinds { due.insert(after.serviceID) }
             case (_, .service(let service)): if service.spec.task.hasBinds { due.insert(service.id) }
-            case (.node(let before), .node(let after)):
-                if before.description?.engineVersion != after.description?.engineVersion { needsScan = true }
             case (.node, nil): needsScan = true
             default: break
             }
@@ -98,9 +95,7 @@ struct FolderLedger: Sendable {
             }
         }
         guard units.isEmpty else { return units }
-        let superseded =
-            StoredFeature.refusal(of: [.folderSwitch], in: tables) == nil
-            ? tables.supersededFolders(of: service, among: records) : []
+        let superseded = tables.supersededFolders(of: service, among: records)
         return records.compactMap { record in
             guard var folder = record.folder, folder.tie != .released else { return nil }
             if let need = wanted.first(where: { $0.target == record.binding.target }) {

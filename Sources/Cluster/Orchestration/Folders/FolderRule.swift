@@ -294,8 +294,7 @@ struct FolderRule {
 
     /// The record of the folder that the task's predecessor has written to, if that is on another node and may have files.
     private func origin(ofMoveOf task: ClusterTask, to node: NodeID) -> StoredVolume? {
-        guard need.isWritten, spec.staysWithFolders, StoredFeature.refusal(of: [.folderSwitch], in: tables) == nil
-        else { return nil }
+        guard need.isWritten, spec.staysWithFolders else { return nil }
         let used = same.filter {
             isOwn($0) && $0.name == path(on: node) && $0.folder?.use == .started && $0.folder?.isSuperseded == false
         }

@@ -35,7 +35,6 @@ public struct CommandJob: Sendable {
     public func job(_ id: ServiceID, for service: Service, in tables: ClusterTables, now: Timestamp) throws(Failure)
         -> (job: Service, warnings: [String])
     {
-        if let refusal = StoredFeature.refusal(of: [.commandLease], in: tables) { throw refusal }
         if let stack = service.spec.stack, tables.isStopped(stack: stack) {
             throw Failure(.failedPrecondition, "stack \(stack) is stopped: first run \(Remedy.startStack(stack))")
         }

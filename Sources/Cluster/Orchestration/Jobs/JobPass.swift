@@ -75,7 +75,7 @@ struct JobPass {
         // Without a newest run, the next pass stops all tasks.
         let isCutShort = isOverdue(newest) || tables.isStopped(service) && !newest.isOver(service, tables)
         if isCutShort { (updated.taskVersion, job.startedAt) = (ServiceUpdates.nextTaskVersion(service), nil) }
-        guard job != service.job, StoredFeature.refusal(of: [.jobTimeout], in: tables) == nil else { return false }
+        guard job != service.job else { return false }
         updated.job = job
         batch.add(.update(.service(updated), bySpec: false))
         return true

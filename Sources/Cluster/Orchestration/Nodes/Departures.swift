@@ -37,7 +37,6 @@ struct Departures {
         private let now: Timestamp
         private var round: SchedulingRound?
         // These scan all nodes, so they are computed once per pass and not for each task.
-        fileprivate lazy var canPrepareSuccessors = tables.canPrepareSuccessors
         private lazy var volumeOwners = tables.volumeOwners
         private lazy var available = tables.nodes.sorted.filter(\.isAvailable)
         private var ties: [ServiceID: VolumeTie] = [:]
@@ -95,7 +94,6 @@ struct Departures {
         guard task.slot > 0, task.status.isServing, tables.isDrained(task),
             let service = tables.services[task.serviceID], !service.spec.mode.isJob,
             outlook.volumeTie(of: service) != .firm,
-            service.spec.update.order == .startFirst || outlook.canPrepareSuccessors,
             node.satisfies(task.spec.placement) || node.satisfies(service.spec.task.placement)
         else { return false }
         let slot = TaskSlot(of: task)

@@ -28,9 +28,7 @@ public struct ReachChecks: Sendable {
     mutating func awaits(_ task: ClusterTask, _ tables: ClusterTables, now: Timestamp) -> Bool {
         guard isEnabled, task.status.isServing, let node = task.nodeID.flatMap({ tables.nodes[$0] }),
             !node.conditions.contains(where: \.isNetworkFault),
-            let old = tables.servingPredecessor(of: task), old.nodeID != node.id,
-            // Beside older nodes, no condition would end the wait.
-            checks[task.id] != nil || StoredFeature.refusal(of: [.nodeCondition], in: tables) == nil
+            let old = tables.servingPredecessor(of: task), old.nodeID != node.id
         else { return false }
         var check = checks[task.id] ?? Check(node: node.id, question: nextQuestion, since: now, neededAt: now)
         check.neededAt = now

@@ -60,9 +60,7 @@ public struct RebalanceLoop: HandoverLoop {
         let keepsVolumes = service.spec.hasDefaultRebalance || service.spec.task.container.runsDatabaseServer
         let hasData = tables.handsOnVolumes(service) || keepsVolumes && service.spec.volumeTie != .none
         // Check periodically: other services' tasks may free up room without waking this service.
-        guard isIdle, !hasData,
-            StoredFeature.refusal(of: [.rebalance], in: tables) == nil,
-            !RebalancePlan(of: service, tables, limit: 1, now: now).moves.isEmpty
+        guard isIdle, !hasData, !RebalancePlan(of: service, tables, limit: 1, now: now).moves.isEmpty
         else { return now + pause }
         var updated = service
         updated.rebalance = Rebalance(startedAt: now, message: "nodes have changed")

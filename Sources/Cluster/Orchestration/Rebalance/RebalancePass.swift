@@ -89,7 +89,7 @@ struct RebalancePass {
         var successor = TaskFactory.task(of: service, slot: move.task.slotKey, now: now, random: &random)
         successor.preferredNode = move.to
         var task = move.task
-        if task.status.isServing, config.order == .startFirst || tables.canPrepareSuccessors {
+        if task.status.isServing {
             task.awaitsSuccessor = true
             if config.order == .stopFirst { successor.desiredState = .preparing }
         } else {

@@ -234,7 +234,7 @@ private struct Pass {
         let held = service.spec.isSticky ? tables.tasks(of: service.id) : []
         for task in held.sorted(by: { $0.creationOrder < $1.creationOrder })
         where task.slot > 0 && task.status.container != nil { updated.homes[task.slot] = task.nodeID }
-        guard updated.homes != service.homes, StoredFeature.refusal(of: [.slotHome], in: tables) == nil else { return }
+        guard updated.homes != service.homes else { return }
         batch.add(.update(.service(updated), bySpec: false))
     }
 

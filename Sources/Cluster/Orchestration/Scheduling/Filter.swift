@@ -2,14 +2,14 @@ import ClusterModel
 
 /// Why a node cannot take a task, in the order in which the checks run.
 public enum Filter: Int, CaseIterable, Comparable, Sendable {
-    case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity, overlay, paths
+    case ready, resources, constraints, platforms, hostPorts, maxReplicas, affinity, overlay, paths
 
     public static func < (a: Filter, b: Filter) -> Bool { a.rawValue < b.rawValue }
 
     /// Whether the filter depends on other tasks, so that its answer may change within a round.
     var concernsLoad: Bool {
         switch self {
-        case .ready, .constraints, .platforms, .versions: false
+        case .ready, .constraints, .platforms: false
         case .resources, .hostPorts, .maxReplicas, .affinity, .overlay, .paths: true
         }
     }
@@ -22,7 +22,6 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
         case .resources: "insufficient resources on \(plural)"
         case .constraints: "scheduling constraints not satisfied on \(plural)"
         case .platforms: "unsupported platform on \(plural)"
-        case .versions: "too old a version of swarmd on \(plural)"
         case .hostPorts: "host-mode port already in use on \(plural)"
         case .maxReplicas: "max replicas per node limit exceed"
         case .paths: "its files or devices are missing on \(plural)"
@@ -37,8 +36,6 @@ struct Demand: Sendable {
     let reservations: Resources
     let placement: Placement
     let hostPorts: [OccupiedPort]
-    /// The oldest acceptable version of swarmd; nil for any.
-    let oldestVersion: EngineVersion?
 
     init(_ task: ClusterTask) {
         self.init(task.spec, ports: task.ports)
@@ -48,7 +45,6 @@ struct Demand: Sendable {
         reservations = spec.reservations
         placement = spec.placement
         hostPorts = OccupiedPort.all(of: ports)
-        oldestVersion = spec.oldestVersion
     }
 
     /// The first filter that rejects the node; nil if it fits.
@@ -70,7 +66,6 @@ struct Demand: Sendable {
 
     private var isSelective: Bool {
         !placement.constraints.isEmpty || placement.avoidsManagers || !placement.platforms.isEmpty
-            || oldestVersion != nil
     }
 
     /// Why the node can never take the task, whatever its load; nil if it can.
@@ -79,7 +74,6 @@ struct Demand: Sendable {
             return .constraint(constraint)
         }
         if !node.runsImage(of: placement) { return .platform(of: placement.platforms) }
-        if let oldestVersion, node.runsVersion(before: oldestVersion) { return .version(before: oldestVersion) }
         return nil
     }
 }
@@ -89,21 +83,5 @@ extension Placement {
     func unmetConstraint(on node: Node) -> Constraint? {
         if avoidsManagers, node.spec.role == .manager { return Constraint(key: .role, .notEqual("manager")) }
         return constraints.first { !$0.isSatisfied(by: node) }
-    }
-}
-
-extension Node {
-    func runsVersion(before version: EngineVersion) -> Bool {
-        description.flatMap { EngineVersion($0.engineVersion) }.map { $0 < version } ?? false
-    }
-}
-
-extension TaskSpec {
-    /// The oldest version that can start this container; nil if all can. Managers of all versions can store these
-    /// specs, so this is not a ``StoredFeature``.
-    fileprivate var oldestVersion: EngineVersion? {
-        let hasNoEntrypoint = container.command == [""]
-        let hasInterfaceParameters = hasInterfaces && !container.interfaceParameters.isEmpty
-        return hasNoEntrypoint || hasInterfaceParameters ? EngineVersion(0, 3, 0) : nil
     }
 }

@@ -11,7 +11,6 @@ public enum PlacementObstacle: Hashable, Sendable {
     case genericResource(kind: String, reserved: Int64, free: Int64)
     case constraint(Constraint)
     case platform(of: [Platform])
-    case version(before: EngineVersion)
     case hostPort(UInt16, PortProtocol)
     case replicaLimit(UInt64)
     /// Another node has the source of a bind, or a device, and this one does not.
@@ -28,7 +27,6 @@ public enum PlacementObstacle: Hashable, Sendable {
         case .processors, .memory, .genericResource: .resources
         case .constraint: .constraints
         case .platform: .platforms
-        case .version: .versions
         case .hostPort: .hostPorts
         case .replicaLimit: .maxReplicas
         case .lacksPath: .paths
@@ -54,7 +52,6 @@ extension PlacementObstacle: CustomStringConvertible {
         case .constraint(let constraint): "does not satisfy \(constraint)"
         case .platform(let platforms):
             "does not run images for " + platforms.map { "\($0.os)/\($0.architecture)" }.joined(separator: ", ")
-        case .version(let needed): "runs a version of swarmd before \(needed), which the container needs"
         case .hostPort(let port, let kind): "has port \(port)/\(kind) in use"
         case .replicaLimit(let limit): "has \(limit) tasks of the service, the maximum per node"
         case .lacksPath: "lacks its files or devices"

@@ -79,7 +79,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 return false
             }
             if let text = release.delay(of: task) {
-                batch.explain(task, text, Cause(TaskCause.volumeInUse).storable(in: tables), now: now)
+                batch.explain(task, text, Cause(TaskCause.volumeInUse), now: now)
                 return false
             }
             guard let pause = AttemptPause(before: task, tables, now: now) else { return true }

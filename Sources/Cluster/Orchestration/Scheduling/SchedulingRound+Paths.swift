@@ -28,8 +28,7 @@ extension SchedulingRound {
         else { return false }
         let needs = PathNeed.all(of: task.spec.container, in: service.spec)
         let hints = pathsOfGroup(of: service)
-        guard task.nodeID == nil ? !needs.isEmpty || !hints.isEmpty : needs.contains(where: { $0.creation == .once }),
-            StoredFeature.refusal(of: [.boundFolder], in: tables) == nil
+        guard task.nodeID == nil ? !needs.isEmpty || !hints.isEmpty : needs.contains(where: { $0.creation == .once })
         else { return false }
         let version = ServiceVersion(of: task)
         if batch.isFull || folders.unanswered.contains(version) { return true }

@@ -10,7 +10,7 @@ extension SchedulingRound {
         guard var service = tables.services[id] else { return .free }
         let place = tables.commonPlace(of: service)
         commonPlaces[id] = place
-        if place == .spread, !service.isSpread, StoredFeature.refusal(of: [.spreadService], in: tables) == nil {
+        if place == .spread, !service.isSpread, tables.isUpgraded {
             service.isSpread = true
             batch.add(.update(.service(service), bySpec: false))
         }

@@ -282,7 +282,7 @@ struct SchedulingRound {
     /// that node was removed.
     mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         if let wait = data[task.id]?.wait {
-            let cause = Cause(wait.cause, subject: wait.volume).storable(in: tables)
+            let cause = Cause(wait.cause, subject: wait.volume)
             batch.explain(task, wait.text + noteOnPredecessor(of: task), cause, now: now)
             return true
         }
@@ -291,7 +291,7 @@ struct SchedulingRound {
         if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index))
             ?? formerWriter(before: task)?.awaited
         {
-            batch.explain(task, reason.text, reason.cause?.storable(in: tables), now: now)
+            batch.explain(task, reason.text, reason.cause, now: now)
         } else {
             assign(task, to: index)
         }
@@ -330,8 +330,7 @@ struct SchedulingRound {
                 return false
             }
             let name = loads[index].node.hostname
-            batch.explain(
-                task, text, Cause(TaskCause.volumeNodeUnavailable, subject: name).storable(in: tables), now: now)
+            batch.explain(task, text, Cause(TaskCause.volumeNodeUnavailable, subject: name), now: now)
             return true
         }
         // Avoid a node on which this version keeps failing; other nodes may work.
@@ -371,8 +370,7 @@ struct SchedulingRound {
 
     /// The node of the services with which the task shares files. The first of them gets a node that suits them all.
     mutating func placeOfGroup(of task: ClusterTask) -> Int? {
-        guard let service = tables.services[task.serviceID], SharedFiles(of: service.spec) != nil
-        else { return nil }
+        guard let service = tables.services[task.serviceID], SharedFiles(of: service.spec) != nil else { return nil }
         let sharing = sharing ?? SharingServices(tables)
         self.sharing = sharing
         let (others, constraints) = sharing.group(of: service)

@@ -115,16 +115,13 @@ extension RevisionHistory {
         entries[index].isPartial = left == fingerprints(entries[index]) && left != fingerprints(before)
     }
 
-    /// The changes that store a service's outcome in its history and in that of its stack; empty if they have it, or
-    /// while some node cannot read it.
+    /// The changes that store a service's outcome in its history and in that of its stack; empty if they have it.
     public static func changes(
         recording outcome: VersionOutcome, of service: Service, in tables: ClusterTables, id: () -> RevisionID
     ) -> [Change] {
         let subjects: [Revision.Subject] = [.service(service.id)] + (service.spec.stack.map { [.stack($0)] } ?? [])
         let isMarked = subjects.contains { tables.revisions(of: $0).last?.failed.contains(service.spec.name) == true }
-        guard isMarked || outcome.verdict != .noFailure || outcome.takenBack != nil,
-            StoredFeature.refusal(of: [.failedRevision], in: tables) == nil
-        else { return [] }
+        guard isMarked || outcome.verdict != .noFailure || outcome.takenBack != nil else { return [] }
         let own = RevisionHistory(of: service, in: tables, outcome: outcome).changes(in: tables, id: id)
         guard let name = service.spec.stack else { return own }
         // The stack gets no revision here, because it may be in the middle of a deployment.

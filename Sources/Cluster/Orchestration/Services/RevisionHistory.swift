@@ -101,8 +101,6 @@ public struct RevisionHistory: Sendable {
         var stored = Dictionary(revisions.map { ($0.number, $0) }) { _, last in last }
         let doubles = revisions.filter { stored[$0.number]?.id != $0.id }
         var changes: [Change] = []
-        let storesFailures =
-            entries.contains { !$0.failed.isEmpty } && StoredFeature.refusal(of: [.failedRevision], in: tables) == nil
         for (index, entry) in entries.enumerated() {
             let next = index + 1 < entries.count ? entries[index + 1].services : []
             let isUnchanged = { (spec: ServiceSpec) in
@@ -114,7 +112,7 @@ public struct RevisionHistory: Sendable {
                 ?? Revision(id: id(), subject: subject, number: entry.number, since: entry.since, services: [])
             revision.services = entry.services.filter { !isUnchanged($0) }
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
-            revision.failed = storesFailures ? entry.failed.sorted() : []
+            revision.failed = entry.failed.sorted()
             (revision.author, revision.procedures) = (entry.author, entry.procedures)
             (revision.isPartial, revision.files) = (entry.isPartial, entry.files)
             if known == nil {
@@ -131,12 +129,11 @@ public struct RevisionHistory: Sendable {
 }
 
 extension RevisionHistory {
-    /// The revision changes to store with a service update; empty until all nodes can read revisions.
+    /// The revision changes to store with a service update.
     public static func changes(
         from former: Service, to service: Service, in tables: ClusterTables, now: Timestamp, id: () -> RevisionID
     ) -> [Change] {
-        guard !former.spec.isSameRevision(as: service.spec), StoredFeature.refusal(of: [.revision], in: tables) == nil
-        else { return [] }
+        guard !former.spec.isSameRevision(as: service.spec) else { return [] }
         var history = RevisionHistory(of: .service(service.id), in: tables)
         history.note(
             [former.spec], since: history.entries.isEmpty ? former.meta.createdAt : former.changedAt,

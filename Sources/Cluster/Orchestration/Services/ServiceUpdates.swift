@@ -7,8 +7,7 @@ public enum ServiceUpdates {
     /// Whether tasks created for `old` are outdated under `new`. The service's labels, replica count and update
     /// configuration are not part of a task, and running tasks get further aliases too.
     ///
-    /// A removed alias makes a new version, so that the leader decides: one before 0.7.0 can only end the name by
-    /// replacing the tasks, and later ones keep them.
+    /// A removed alias makes a new version, and the leader then keeps the tasks.
     public static func taskVersionChanges(_ old: ServiceSpec, _ new: ServiceSpec) -> Bool {
         !old.task.withAliases(of: new.task, onlyAdding: true).makesSameTask(as: new.task)
             || old.endpointMode != new.endpointMode

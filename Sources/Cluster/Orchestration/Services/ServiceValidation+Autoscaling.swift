@@ -30,7 +30,6 @@ extension ServiceValidation {
                 "service \"\(spec.name)\" autoscales: it has \(rule.replicas.lowerBound) to \(rule.replicas.upperBound) replicas, or 0 "
                     + "while it is stopped, not \(count)")
         }
-        if let refusal = StoredFeature.refusal(of: [.autoscaling], in: tables) { throw refusal }
     }
 
     private static func checkBounds(

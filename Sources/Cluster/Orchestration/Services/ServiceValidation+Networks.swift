@@ -54,7 +54,6 @@ extension ServiceValidation {
         guard spec.task.networkOwner != nil else {
             throw refuse("\(start), so its only network must be none: give networks to \(name)")
         }
-        if let refusal = StoredFeature.refusal(of: [.sidecar], in: tables) { throw refusal }
         let container = spec.task.container
         let settings = [
             ("ports", !spec.ports.isEmpty), ("routes", !spec.httpRoutes.isEmpty),
@@ -78,7 +77,6 @@ extension ServiceValidation {
             )
         }
         guard spec.task.container.hasGuards else { return }
-        if let refusal = StoredFeature.refusal(of: [.trafficGuard], in: tables) { throw refusal }
         let lan = spec.task.networks.compactMap { tables.networks[$0.network]?.spec }.first { !$0.isOverlay }
         try spec.task.container.checkGuards(
             ports: spec.ports, former: former?.task.container.labels ?? [:],

@@ -82,7 +82,6 @@ extension ServiceValidation {
         if spec.labels[Rebalance.label] != nil {
             throw refuse("the labels \(label) and \(Rebalance.label) contradict each other")
         }
-        if let refusal = StoredFeature.refusal(of: [.slotHome], in: tables) { throw refusal }
     }
 
     static func checkMemberGroup(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {

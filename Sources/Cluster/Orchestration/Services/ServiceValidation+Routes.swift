@@ -8,20 +8,6 @@ extension ServiceValidation {
         if let conflict = tables.httpConflict(of: spec, id: existing?.id) { throw Failure(.alreadyExists, conflict) }
         let routes = spec.httpRoutes
         if routes.isEmpty { return }
-        if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
-        if spec.labels.keys.contains(where: HTTPRoute.isAccessLabel),
-            let refusal = StoredFeature.refusal(of: [.access], in: tables)
-        {
-            throw Failure(refusal.code, "a route with allow or forward_auth cannot be served yet: \(refusal.message)")
-        }
-        if spec.labels.keys.contains(where: HTTPRoute.isOptionLabel),
-            let refusal = StoredFeature.refusal(of: [.routeOption], in: tables)
-        {
-            throw refusal
-        }
-        if routes.contains(where: \.usesTLS), let refusal = StoredFeature.refusal(of: [.backendTLS], in: tables) {
-            throw refusal
-        }
         if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
         guard spec.task.hasInterfaces else {
             throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")

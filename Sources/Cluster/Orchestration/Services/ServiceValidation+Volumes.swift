@@ -31,7 +31,6 @@ extension ServiceValidation {
             }
         }
         guard spec.standbyInterval != nil else { return }
-        if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
         guard case .replicated = spec.mode, spec.localVolumeTie == .firm else {
             throw refuse(
                 "service \(spec.name): a standby copy needs tasks that stay with their volumes: one replica, or several "

@@ -125,16 +125,15 @@ extension ServiceUpdates {
         return updated == service ? nil : updated
     }
 
-    /// Names a global service's slots after their nodes, once all nodes support that. An existing service switches only
-    /// when its templates begin to use the slot, so that its volumes keep their names.
+    /// Names a global service's slots after their nodes. An existing service switches only when its templates begin to
+    /// use the slot, so that its volumes keep their names.
     ///
     /// - Parameter current: nil for a new service.
     public static func nameSlots(in spec: inout ServiceSpec, of current: ServiceSpec? = nil, in tables: ClusterTables) {
         guard [.global, .globalJob].contains(spec.mode.kind) else { return }
         let isNamed = current?.task.namesSlotsAfterNodes ?? false
         let mayChange = current.map { !$0.task.container.namesSlot && spec.task.container.namesSlot } ?? true
-        let isRead = StoredFeature.refusal(of: [.nodeSlot], in: tables) == nil
-        if isNamed || mayChange && isRead { spec.task.namesSlotsAfterNodes = true }
+        if isNamed || mayChange { spec.task.namesSlotsAfterNodes = true }
     }
 
     /// - Throws: ``Failure`` `failedPrecondition` if a new run is requested while one is active and the schedule
@@ -151,16 +150,10 @@ extension ServiceUpdates {
 }
 
 extension ClusterTables {
-    /// - Returns: warnings if the service cannot get its virtual IPs yet, because of old nodes or a full subnet.
+    /// - Returns: warnings if the service cannot get its virtual IPs yet, because a subnet is full.
     public func delaysOfVirtualIPs(of service: Service) -> [DaemonWarning] {
-        let isVIP = service.spec.endpointMode == .vip
-        guard isVIP || service.spec.hasStableNames, !service.spec.task.networks.isEmpty else { return [] }
-        if let refusal = StoredFeature.refusal(of: [isVIP ? .virtualIP : .stableName], in: self) {
-            // No warning for stable names: swarmctl enables them without the user asking.
-            if !isVIP { return [] }
-            let text = "\(CauseText.noVirtualIP), and its name resolves to its tasks' addresses: \(refusal.message)"
-            return [DaemonWarning(.noVirtualIP, text)]
-        }
+        guard service.spec.endpointMode == .vip || service.spec.hasStableNames, !service.spec.task.networks.isEmpty
+        else { return [] }
         return AllocationLoop.networksWithoutRoom(for: service, in: self).map { network in
             DaemonWarning(
                 .noVirtualIP,

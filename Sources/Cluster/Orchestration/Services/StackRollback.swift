@@ -48,7 +48,7 @@ public enum StackRollback {
                     .withRuns(of: present, in: tables, now: now)
             if forgets { returned.previousSpec = nil }
             if forgets, VersionOutcome(of: present, in: tables, now: now, isReplaced: true).verdict == .noFailure {
-                returned.update?.statedCause = Cause(UpdateCause.deploymentUndone).storable(in: tables)
+                returned.update?.statedCause = Cause(UpdateCause.deploymentUndone)
             }
             updates.append(.update(.service(returned), bySpec: true))
             updates += completedWork(of: returned, in: tables, id: id)

@@ -40,7 +40,6 @@ extension UpdatePass {
         guard let first = serving.first else { return known }
         // A restarted task may serve before it listens, which says nothing new about its version.
         if serving.allSatisfy(\.listeningPorts.isEmpty), known == nil || known?.taskVersion == version { return known }
-        // Tasks have stored ports, so every node reads `StoredFeature.listeningPort`.
         let common = first.listeningPorts.filter { port in serving.allSatisfy { $0.listeningPorts.contains(port) } }
         let entry = first.entryPorts(in: first.status.container)
         var found = VersionPorts(
@@ -64,7 +63,7 @@ extension Service {
     /// The `predecessorPorts` of a new task.
     var portsForSuccessor: VersionPorts? {
         var ports = provenPorts
-        // An address is stored only if every node reads the mark too.
+        // Only admitted addresses need the mark.
         if ports?.admittedAddresses.isEmpty == false { ports?.isRolledBack = isRollingBack }
         return ports
     }

@@ -10,7 +10,7 @@ extension UpdatePass {
     ///
     /// - Returns: whether it changed any task.
     mutating func vacateHomes(_ random: inout SeededRandom) -> Bool {
-        guard service.spec.isSticky, tables.canPrepareSuccessors else { return false }
+        guard service.spec.isSticky else { return false }
         let blocked = progress.slots.map { (key: $0.key, by: occupants(ofHomeOf: $0)) }.filter { !$0.by.isEmpty }
         guard let first = blocked.first else { return false }
         let before = batch.count

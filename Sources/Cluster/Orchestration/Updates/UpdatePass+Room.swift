@@ -23,7 +23,6 @@ extension UpdatePass {
             let task = slot.current[0]
             let lacksDisk: Bool = task.status.cause == .predecessorFillsDisk && !isMutant("FILLER_KEPT_BY_START_FIRST")
             guard handsOn || lacksDisk || task.findsNoNode else { continue }
-            guard tables.canPrepareSuccessors else { break }
             if !handsOn, !lacksDisk {
                 if isAnyPlaced && task.nodeID == nil { continue }
                 guard lacksRoom(task) else {

@@ -133,7 +133,7 @@ struct UpdatePass {
             let event = service.isTestingCanary ? UpdatePass.takenBack : "update rolled back"
             var restored = try ServiceUpdates.rolledBack(service, in: tables, now: now, message: "\(event) \(reason)")
             let kind: UpdateCause = service.isTestingCanary ? .canaryTakenBack : .taskFailed
-            restored.update?.statedCause = Cause(kind, subject: subject).storable(in: tables)
+            restored.update?.statedCause = Cause(kind, subject: subject)
             let quoted = quotedBytes(of: restored.update?.message ?? "", failed: task)
             restored.update?.quotedBytes = quoted
             batch.add(.update(.service(restored), bySpec: true))
@@ -300,7 +300,6 @@ struct UpdatePass {
         }
         var spare = parallelism - max(0, progress.wanted - serving)
         let obstruction = startFirstObstruction()
-        let canPrepare = tables.canPrepareSuccessors
         var note: String?
         if let first = todo.first, let sharing = slotsSharingRedefinedVolume(with: first, among: todo) {
             guard room > 0, spare > 0 || !sharing.contains(where: \.isOutdatedServing) else { return }
@@ -319,7 +318,7 @@ struct UpdatePass {
                     spare -= 1
                 }
                 if config.order == .startFirst { note = obstruction[slot.key] ?? note }
-                if isAlive(slot), canPrepare {
+                if isAlive(slot) {
                     add(to: slot, desiring: .preparing, &random)
                 } else {
                     stopAtOnce(slot, &random)
@@ -501,7 +500,7 @@ struct UpdatePass {
         var status = UpdateStatus(
             state: state, startedAt: startedAt ?? service.update?.startedAt ?? now, completedAt: completedAt,
             message: message, isCanary: isCanary)
-        status.statedCause = (cause ?? (service.isRollingBack ? service.update?.knownCause : nil))?.storable(in: tables)
+        status.statedCause = cause ?? (service.isRollingBack ? service.update?.knownCause : nil)
         status.quotedBytes = quotedBytes(of: message, failed: cause.flatMap { TaskID($0.subject) })
         var updated = service
         updated.update = status
@@ -513,7 +512,6 @@ struct UpdatePass {
 
     /// The ``UpdateStatus/quotedBytes`` of a message that repeats a task's error, or ends with the present message.
     private func quotedBytes(of message: String, failed task: TaskID?) -> UInt16 {
-        // A stored quote shows that every node reads them.
         if let status = task.flatMap({ tables.tasks[$0]?.status }) { return status.quotedBytes(in: message) }
         guard let present = service.update, present.quotedBytes != 0, message.hasSuffix(present.message) else {
             return 0

@@ -128,7 +128,7 @@ struct UpdateProgress {
                     tables.isStopping($0) || service.hasFailedUpdate($0) || service.hasStoppedForVolume($0)
                 }
         }
-        guard !vacant.isEmpty, vacant.count < slots.count, tables.canPrepareSuccessors else { return }
+        guard !vacant.isEmpty, vacant.count < slots.count else { return }
         for index in vacant {
             slots[index] = Slot(key: slots[index].key, current: slots[index].current, isVacant: true)
         }

@@ -135,7 +135,7 @@ extension Node {
 }
 
 extension NodeVolume {
-    /// Without identities, as older nodes report them, the common name has to do.
+    /// Without identities, as in reports that were stored before 0.5.0, the common name has to do.
     func continues(_ other: NodeVolume) -> Bool {
         guard let own = data?.identity, let earlier = other.data?.identity else { return true }
         return own.continues(earlier)

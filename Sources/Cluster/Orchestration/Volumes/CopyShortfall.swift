@@ -32,7 +32,7 @@ extension ClusterTables {
         let asked = standbyServices(of: transfer, on: target).compactMap(\.spec.standbyInterval).min()
         let limit = (asked ?? transfer.interval) + OrchestrationLimits.standbyLag
         guard let sender = transfer.sender else {
-            // Nodes before 0.5.0 do not report their clocks.
+            // Transfers that were stored before 0.5.0 lack the sender's clock.
             return nodes[transfer.source].flatMap { $0.status.since - dataTime > limit ? .tooOld : nil }
         }
         if copy.isLast(of: sender) { return nil }
@@ -42,13 +42,13 @@ extension ClusterTables {
         return sender.overdueAt.flatMap { $0 - dataTime > limit ? .tooOld : nil }
     }
 
-    /// Whether the source's tasks may have written after the moment of the copy that takes over. False while older
-    /// nodes cannot store that.
+    /// Whether the source's tasks may have written after the moment of the copy that takes over. False during an
+    /// upgrade, when that cannot be stored.
     func mayLackWrites(_ takeover: VolumeTransfer) -> Bool {
         guard let copy = nodes[takeover.target]?.copy(for: takeover), !copy.isLast(of: takeover.sender) else {
             return false
         }
-        return StoredFeature.refusal(of: [.takeoverLoss], in: self) == nil
+        return isUpgraded
     }
 
     /// The bindings of the slots that follow the transfer.

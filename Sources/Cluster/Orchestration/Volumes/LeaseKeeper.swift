@@ -83,8 +83,7 @@ public struct LeaseKeeper: Sendable {
             leases += replaced(own, of: tenant, transfers, tables, &random)
         }
         let transfers = cluster.transfers.map { aged($0, tables) }
-        guard leases != cluster.leases || transfers != cluster.transfers,
-            StoredFeature.refusal(of: [.standbyLease], in: tables) == nil
+        guard leases != cluster.leases || transfers != cluster.transfers
         else {
             return nil
         }

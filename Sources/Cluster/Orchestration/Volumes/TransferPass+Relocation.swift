@@ -15,9 +15,7 @@ extension TransferPass {
     ) -> VolumeTransfer? {
         guard present.sender != nil, let holder = tables.nodes[present.target], tables.isNeededForMajority(holder),
             holder.copy(for: present)?.dataTime != nil,
-            hasPassed(OrchestrationLimits.relocationDelay, since: present.since),
-            // Nodes before 0.6.0 do not expect two standby copies.
-            StoredFeature.refusal(of: [.refreshCount], in: tables) == nil
+            hasPassed(OrchestrationLimits.relocationDelay, since: present.since)
         else { return nil }
         // Nodes become suitable in many ways, which the loop does not follow.
         _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)

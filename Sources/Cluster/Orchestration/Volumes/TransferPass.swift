@@ -32,8 +32,7 @@ struct TransferPass {
         outcome = Outcome()
         let source = tables.nodes[id].map { (node: $0, residents: Residents(of: $0, tables)) }
         for transfer in transfers where transfer.source == id {
-            var next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)?
-                .storableFault(in: tables)
+            var next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)
             if let taken = next, taken.phase == .takenOver, transfer.phase.isSending {
                 next?.mayLackWrites = tables.mayLackWrites(taken)
             }
@@ -177,7 +176,7 @@ struct TransferPass {
         case .delete: return finished
         case .keepAside: return move.entering(.takenOver, at: now)
         case .hold:
-            // Older nodes cannot turn a volume into a copy, and the source may be the only place for the next one.
+            // A move that was stored before 0.5.0 has no sender, and leaves no copy.
             guard move.sender != nil else { return finished }
             guard hasRoom else { return move.entering(.takenOver, at: now) }
             finished.keptAs = holdSource(of: move, dataTime: move.since, &random)
@@ -272,7 +271,7 @@ struct TransferPass {
     // MARK: New transfers
 
     private var hasRoom: Bool {
-        transfers.count < ModelLimits.transfers && StoredFeature.refusal(of: [.volumeTransfer], in: tables) == nil
+        transfers.count < ModelLimits.transfers
     }
 
     /// The targets of other nodes' volumes of the same names. They may not have reported their copies yet.

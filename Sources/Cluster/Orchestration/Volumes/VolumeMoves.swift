@@ -152,7 +152,6 @@ public enum VolumeMoves {
     private static func subjects(
         _ volume: String, _ from: NodeID, _ to: NodeID, _ tables: ClusterTables
     ) throws(Failure) -> (Cluster, source: Node, target: Node, VolumeGroup) {
-        if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
         guard let cluster = tables.cluster, let source = tables.nodes[from], let target = tables.nodes[to] else {
             throw Failure(.notFound, "node \(tables.nodes[from] == nil ? from : to) is not in the cluster")
         }

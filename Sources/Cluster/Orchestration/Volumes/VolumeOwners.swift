@@ -119,7 +119,6 @@ extension ClusterTables {
         guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0,
             let service = services[task.serviceID],
             service.movesVolumes(of: task, isIdle: service.isAsleep || isStopped(service), self),
-            StoredFeature.refusal(of: [.volumeTransfer], in: self) == nil,
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }
         let users = Set(group.slots.map(\.service)).compactMap { services[$0] }

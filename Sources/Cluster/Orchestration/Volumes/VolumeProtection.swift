@@ -24,7 +24,7 @@ extension ClusterTables {
     }
 
     /// Whether the binding's slot waits for a user's choice once its node is removed. The specs of its users count
-    /// too, because an open choice and a cluster with older nodes have no records.
+    /// too, because an open choice and a state from before 0.6.0 have no records.
     public func outlivesHome(_ binding: VolumeBinding, of spec: ServiceSpec) -> Bool {
         // A machine that left, had the volume removed and joined again reports that under its new id.
         let removed = nodes.sorted.flatMap { $0.description?.removedVolumes ?? [] }

@@ -22,9 +22,7 @@ public struct VolumeRivals {
     ///
     /// - Parameter plan: all changes of the request, if it takes several transactions.
     public func marking(_ changes: [Change], of plan: [Change]? = nil) -> [Change] {
-        guard changes.contains(where: { $0.writtenService.map(changesStores) ?? false }),
-            StoredFeature.refusal(of: [.volumeProtection], in: tables) == nil
-        else { return changes }
+        guard changes.contains(where: { $0.writtenService.map(changesStores) ?? false }) else { return changes }
         var future = Dictionary(uniqueKeysWithValues: tables.services.sorted.map { ($0.id, $0) })
         let written = (plan ?? changes).compactMap(\.writtenService)
         for service in written { future[service.id] = service }
@@ -85,9 +83,7 @@ public struct VolumeRivals {
     /// like an added worker: it starts, and gets advice.
     public func joinedWriters(of service: Service) -> [ServiceID] {
         let task = service.spec.task
-        guard !isReviewed, !task.stack.isEmpty, !task.writtenStores.isEmpty, !service.spec.mode.isJob,
-            StoredFeature.refusal(of: [.joinedWriter], in: tables) == nil
-        else { return [] }
+        guard !isReviewed, !task.stack.isEmpty, !task.writtenStores.isEmpty, !service.spec.mode.isJob else { return [] }
         return tables.services.sorted.filter { other in
             guard other.spec.task.stack == task.stack else { return false }
             return task.stores(sharedWith: other.spec.task).contains { store in

@@ -31,7 +31,6 @@ public struct VolumeUse {
     ///   - source: nil for a new, empty volume.
     ///   - id: a fresh random one.
     public func choose(_ source: VolumeCandidate?, id: HandoverID) throws(Failure) -> Outcome {
-        if let refusal = StoredFeature.refusal(of: [.volumeIdentity], in: tables) { throw refusal }
         guard let node = source?.node ?? nodeForNewVolume() else {
             throw refusal("no ready, active node satisfies its placement")
         }

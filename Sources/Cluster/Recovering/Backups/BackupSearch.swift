@@ -40,8 +40,6 @@ public struct BackupSearch: Sendable {
     public mutating func take(_ all: [StoredBackup], of repository: String, freshLineage: () -> LineageID) {
         if isOfUnreadKit(repository) { awaited += tables.missingKitData(among: all) }
         let isFirm = spec.localVolumeTie == .firm && !spec.mode.isJob && spec.waitsForBackups
-        let canAwait = spec.waitsForBackups && StoredFeature.refusal(of: [.awaitedData], in: tables) == nil
-        let canBind = isFirm && !hasHook && StoredFeature.refusal(of: [.volumeIdentity], in: tables) == nil
         for mount in wanted where isSearched(mount, in: repository) {
             let own = all.filter { $0.volume == mount.name }
             guard mount.repository == repository, !own.isEmpty else {
@@ -51,7 +49,9 @@ public struct BackupSearch: Sendable {
             guard let last = BackupChoice.latest(of: own), tables.hasLostMaker(of: last) else { continue }
             let restore = "\(Remedy.restoreVolume(mount.name))"
             var advice = "it starts empty; " + mount.remedy(from: mount.name, at: String(last.shortID))
-            if canAwait, isFirm && mount.slot > 0 || isAwaitedByAll(last) || tables.awaitsBackup(of: mount.name) {
+            if spec.waitsForBackups,
+                isFirm && mount.slot > 0 || isAwaitedByAll(last) || tables.awaitsBackup(of: mount.name)
+            {
                 var entry = AwaitedData.Volume(name: mount.name, nodes: isFirm ? 1 : own.hostCount)
                 entry.needsLabels = true
                 awaited.append(entry)
@@ -59,7 +59,7 @@ public struct BackupSearch: Sendable {
                 if hasHook { continue }
                 advice = "its tasks wait for \(restore), or for \(Remedy.createVolume(mount.name)) to start empty"
             }
-            if canBind, mount.slot > 0 {
+            if isFirm, !hasHook, mount.slot > 0 {
                 advice = "its task waits for \(restore), or for \(Remedy.startEmpty(spec.name))"
                 bindings.append(
                     VolumeBinding(

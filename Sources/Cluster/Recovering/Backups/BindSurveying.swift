@@ -78,8 +78,8 @@ extension ClusterTables {
     /// credentials, so it does not extend an existing kit to folders that may not be meant for its repository.
     public var newKitScope: KitScope {
         var scope = kitScope
-        scope.isAutomatic = StoredFeature.refusal(of: [.kitScope], in: self) == nil
-        if cluster?.kit == nil, StoredFeature.refusal(of: [.absoluteBinds], in: self) == nil {
+        scope.isAutomatic = true
+        if cluster?.kit == nil, isUpgraded {
             scope.savesAbsoluteBinds = true
         }
         return scope
@@ -117,7 +117,6 @@ extension ClusterTables {
     ///
     /// - Parameter surveyed: the scope with the nodes' present containers.
     public func changes(choosing name: String, isIncluded: Bool, _ surveyed: KitScope) throws(Failure) -> [Change] {
-        if let refusal = StoredFeature.refusal(of: [.kitScope], in: self) { throw refusal }
         guard var next = cluster else { return [] }
         if !name.hasPrefix("/") { try VolumeName.check(name) }
         let name = name.hasPrefix("/") ? name.plainPath : name

@@ -35,14 +35,13 @@ extension BackupRepository {
 
 extension ClusterTables {
     /// A finding cannot be stored while a node is too old to read it.
-    private var storesFindings: Bool { StoredFeature.refusal(of: [.volumeProtection], in: self) == nil }
 
     public func repositoryToCheck(at now: Timestamp) -> BackupRepository? {
-        cluster?.repositories.first { $0.isCheckDue(at: now) && storesFindings }
+        cluster?.repositories.first { $0.isCheckDue(at: now) }
     }
 
     public func changes(noting finding: RepositoryFinding, of name: String, at now: Timestamp) -> [Change] {
-        guard storesFindings, var stored = cluster,
+        guard var stored = cluster,
             let index = stored.repositories.firstIndex(where: { $0.name == name })
         else { return [] }
         stored.repositories[index].note(finding, at: now)

@@ -28,7 +28,6 @@ extension ClusterTables {
     }
 
     public func clusterAdding(_ repository: BackupRepository) throws -> Cluster {
-        if let refusal = StoredFeature.refusal(of: [.backupRepository], in: self) { throw refusal }
         guard var stored = cluster else { throw Failure(.unavailable, "This node is not part of a swarm") }
         guard repository.serialized().count <= ModelLimits.repositoryBytes else {
             throw Failure(
@@ -78,7 +77,6 @@ extension ClusterTables {
     public func clusterAdding(_ kit: RecoveryKit, with repository: BackupRepository, madeFor id: String) throws
         -> Cluster
     {
-        if let refusal = StoredFeature.refusal(of: [.recoveryKit], in: self) { throw refusal }
         try refuseInDrill("has no recovery kit of its own")
         guard id == cluster?.id.description else {
             throw Failure(

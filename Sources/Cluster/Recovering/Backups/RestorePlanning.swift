@@ -269,7 +269,6 @@ public struct RestorePlanning: Sendable {
     private func lostHolder() throws -> Node? {
         guard let holder = volume.presentHolder, !isForFurtherNode else { return nil }
         if holder.status.state == .down {
-            if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
             return holder
         }
         guard holder.status.state == .ready else {

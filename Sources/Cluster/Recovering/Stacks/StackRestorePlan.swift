@@ -26,7 +26,6 @@ public struct StackRestorePlan: Sendable {
         guard let cluster = tables.cluster, !tables.services(ofStack: stack).isEmpty else {
             throw Failure(.notFound, "stack \(stack) not found: deploy it first, or see \(Remedy.listStacks)")
         }
-        if let refusal = StoredFeature.refusal(of: [.stackRestore], in: tables) { throw refusal }
         if let open = cluster.openRestore {
             throw Failure(
                 .conflict, "a restore of \(open.stack) is under way: \(Remedy.restoreStack(open.stack)) follows it")

@@ -10,8 +10,8 @@ public struct BindingsLoop: ControlLoop {
     private var agenda = Agenda<ServiceID>()
     /// The services with volumes, and the names of these.
     private var watched: [ServiceID: Set<String>] = [:]
-    /// The state's format when the records were last checked; nil if a change since may concern them.
-    private var checkedFormat: UInt8?
+    /// Whether the records were checked after the last change that may concern them.
+    private var areRecordsChecked: Bool = false
     private var folders = FolderLedger()
     private var awaited = AwaitedLedger()
 
@@ -50,24 +50,23 @@ public struct BindingsLoop: ControlLoop {
                 losses.noteUnreportedWrites()
                 losses.noteTakeovers()
                 if pass.names.contains(where: { known.index.byName[$0]?.contains(where: \.isOffered) == true }) {
-                    checkedFormat = nil
+                    areRecordsChecked = false
                 }
             }
             service.dataLosses = losses.all
             let isChanged = service.volumeBindings != former.volumeBindings || service.dataLosses != former.dataLosses
-            guard isChanged || !tasks.isEmpty, StoredFeature.refusal(of: [.volumeIdentity], in: tables) == nil else {
-                continue
-            }
+            guard isChanged || !tasks.isEmpty else { continue }
             agenda.repeatNextRun(id)
             if batch.isFull { continue }
-            (changed[id], checkedFormat) = (service, nil)
+            changed[id] = service
+            areRecordsChecked = false
             batch.add(.update(.service(service), bySpec: false))
             for task in tasks { batch.add(.update(task)) }
         }
-        if checkedFormat != tables.format, !watched.isEmpty || tables.volumes.count > 0 {
+        if !areRecordsChecked, !watched.isEmpty || tables.volumes.count > 0 {
             let ledger = VolumeLedger(tables, users?.index ?? VolumeIndex(tables), changed: changed)
             for change in ledger.changes(&random) where !batch.isFull { batch.add(change) }
-            if !batch.isFull { checkedFormat = tables.format }
+            if !batch.isFull { areRecordsChecked = true }
         }
         folders.run(tables, changes: changes, now: now, &batch, &random)
         let transactions = batch.transactions(at: now) + awaited.run(tables, changes: changes, now: now)
@@ -78,7 +77,8 @@ public struct BindingsLoop: ControlLoop {
     private mutating func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<ServiceID> {
         var touched: Set<ServiceID> = []
         guard let changes else {
-            (watched, checkedFormat) = ([:], nil)
+            watched = [:]
+            areRecordsChecked = false
             tables.services.forEachUnordered { touched.insert($0.id) }
             return touched
         }
@@ -100,7 +100,7 @@ public struct BindingsLoop: ControlLoop {
                 if before.volumeBindings != after.volumeBindings
                     || (before.hasVolumes || after.hasVolumes) && before.spec != after.spec
                 {
-                    checkedFormat = nil
+                    areRecordsChecked = false
                 }
                 if watched[after.id] != nil || before.meta.specVersion != after.meta.specVersion
                     || !after.volumeBindings.isEmpty
@@ -109,7 +109,7 @@ public struct BindingsLoop: ControlLoop {
                 }
             case (.service(let service), _), (_, .service(let service)):
                 touched.insert(service.id)
-                if service.hasVolumes { checkedFormat = nil }
+                if service.hasVolumes { areRecordsChecked = false }
             case (.volume(let record), _), (_, .volume(let record)): names.insert(record.name)
             case (.node(let before), .node(let after)):
                 if !before.takesTasks(like: after) { isEverything = true }
@@ -127,7 +127,7 @@ public struct BindingsLoop: ControlLoop {
             }
         }
         guard isEverything || !names.isEmpty else { return touched }
-        checkedFormat = nil
+        areRecordsChecked = false
         return touched.union(watched.filter { isEverything || !$0.value.isDisjoint(with: names) }.keys)
     }
 }

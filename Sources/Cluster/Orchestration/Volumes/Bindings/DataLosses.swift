@@ -138,8 +138,7 @@ struct DataLosses {
     ) {
         let recent = since.map { since in all.filter { $0.time >= since } } ?? []
         guard recent.count < OrchestrationLimits.dataLossesPerService,
-            !recent.contains(where: { $0.slot == slot && $0.volume == volume }),
-            StoredFeature.refusal(of: [.storedVolume], in: tables) == nil
+            !recent.contains(where: { $0.slot == slot && $0.volume == volume })
         else { return }
         var hostname = tables.nodes[node]?.hostname ?? ""
         for case .node(let removed) in changes.compactMap(\.before) where removed.id == node {

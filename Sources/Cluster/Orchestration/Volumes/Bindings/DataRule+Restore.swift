@@ -72,7 +72,7 @@ extension DataRule {
     /// Other data that the slot has run on after the backup from which the cluster was restored.
     func replacement(of present: ReportedVolume, boundAs binding: VolumeBinding) -> ReportedVolume? {
         guard index != nil else { return nil }
-        // A cluster with older nodes marks no bindings, and recognizes only the choice of an empty volume.
+        // A binding without the mark of a restore recognizes only the choice of an empty volume.
         let marks = [present.identity.replacementMark, binding.identity.replacementMark]
         if let known = binding.restore?.known,
             let renamed = index?.replacements(markedBy: marks).first(where: { other in

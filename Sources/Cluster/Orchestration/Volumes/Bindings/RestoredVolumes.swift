@@ -6,7 +6,6 @@ extension ClusterTables {
     /// Marks the nodes' reports and the bindings in a backup of the cluster, since slots may have changed their nodes
     /// and their data after it.
     public func reportsOutdated(byRestoreAt now: Timestamp) -> [Change] {
-        guard StoredFeature.refusal(of: [.volumeIdentity], in: self) == nil else { return [] }
         let time = timeOfRestore(at: now)
         var changes: [Change] = nodes.sorted.map { node in
             var description = node.description
@@ -14,7 +13,6 @@ extension ClusterTables {
             return .observeNode(node.id, node.status, description)
         }
         changes += tasks.sorted.compactMap(withdrawnSuccessor).map { .update($0) }
-        guard StoredFeature.refusal(of: [.storedVolume], in: self) == nil else { return changes }
         let index = VolumeIndex(self)
         for var service in services.sorted where !service.volumeBindings.isEmpty {
             service.volumeBindings = service.volumeBindings.map { index.marked($0, of: service.spec.name, at: time) }
@@ -47,8 +45,7 @@ extension ClusterTables {
     /// The changes of `node rm`. The doubt about a node that has not reported since a restore outlasts it.
     public func changes(removing node: Node, at now: Timestamp) -> [Change] {
         let removal = Change.delete(.node(node.id), version: nil)
-        guard var cluster, let restoredAt = node.description?.restoredAt, node.description?.volumes != nil,
-            StoredFeature.refusal(of: [.unheardRemoval], in: self) == nil
+        guard var cluster, let restoredAt = node.description?.restoredAt, node.description?.volumes != nil
         else { return [removal] }
         let doubted = services(doubtedBy: node, since: restoredAt)
             .sorted { !$0.volumeBindings.isEmpty && $1.volumeBindings.isEmpty }

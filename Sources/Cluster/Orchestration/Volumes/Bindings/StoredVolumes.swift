@@ -47,8 +47,7 @@ extension ClusterTables {
         let isUnnamed = task.volumeBindings.isEmpty && task.spec.container.hasUnnamedDatabase
         let spec = services[task.serviceID]?.spec
         let targets = spec?.unboundProtectedTargets(of: task) ?? []
-        guard isUnnamed || !names.isEmpty || !targets.isEmpty, spec?.localVolumeTie ?? .firm == .firm,
-            StoredFeature.refusal(of: [.volumeIdentity], in: self) == nil
+        guard isUnnamed || !names.isEmpty || !targets.isEmpty, spec?.localVolumeTie ?? .firm == .firm
         else { return false }
         return task.status.state < .ready
             || volumeNames(of: task, on: node).contains { name in

@@ -54,7 +54,6 @@ struct VolumeLedger {
     }
 
     func changes(_ random: inout SeededRandom) -> [Change] {
-        guard StoredFeature.refusal(of: [.storedVolume], in: tables) == nil else { return [] }
         var changes: [Change] = []
         var recorded: Set<Place> = []
         // Of two records that meet, the older one knows more.
@@ -69,10 +68,6 @@ struct VolumeLedger {
         }
         let new = bindings.filter { recorded.insert(Place($0)).inserted }
             .compactMap { described(StoredVolume(id: VolumeID(value: 0), binding: $0)) }
-        // The first record shuts out older versions, which only one that can make a task wait justifies.
-        guard tables.format >= StoredFeature.storedVolume.format || new.contains(where: \.outlivesHome) else {
-            return changes
-        }
         for var record in new {
             record.id = VolumeID(using: &random)
             changes.append(.create(.volume(record)))
