@@ -89,7 +89,7 @@ struct FollowedStack {
         job.Preview = isPreview ? CommitJob.PreviewPlace(Of: source.previewOf, Host: source.host) : nil
         job.Preview?.Secrets = repository?.previewSecrets
         (job.ID, job.ReturnTo) = (source.attempt?.runID, source.returnRevision)
-        job.Baseline = source.baseline(in: tables)
+        job.Baseline = source.baseline
         job.TakesNewestImages = source.takesNewestImages ? true : nil
         return job
     }

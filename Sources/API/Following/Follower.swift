@@ -220,7 +220,6 @@ public struct Follower: Sendable {
             if run.isCancelled { return nil }
             if let outcome = run.outcome {
                 stack.finish(outcome, wasWhole: run.wasWhole, now: now)
-                stack.source.dropUnreadable(in: tables)
                 return stack.source.attempt == nil && !outcome.isUnchanged ? .outcome : nil
             }
             if !run.isStarted { pass.directives.append(.deploy(stack.job(commit: run.commit, in: tables), remote)) }

@@ -1,14 +1,12 @@
 public import ClusterModel
-public import ClusterState
 import Orchestration
 public import Primitives
 public import SourceSchema
 
 /// The stored facts by which commits are held, approved, or found to change nothing.
 extension StackSource {
-    /// The baseline for the run in ``attempt``; nil while a node is too old to store an approval.
-    public func baseline(in tables: ClusterTables) -> CommitBaseline? {
-        guard StoredFeature.refusal(of: [.commitReview], in: tables) == nil else { return nil }
+    /// The baseline for the run in ``attempt``.
+    public var baseline: CommitBaseline {
         var baseline = CommitBaseline()
         (baseline.Revision, baseline.UnsetVariables) = (deployed?.revision, deployed?.inputs?.unsetVariables)
         guard let attempt else { return baseline }
@@ -56,14 +54,6 @@ extension StackSource {
     public mutating func noteRemoval(ofVariables names: [String]) {
         guard let known = deployed?.inputs?.unsetVariables else { return }
         history[0].inputs?.unsetVariables = Array((names + known).prefix(FollowLimits.unsetVariables))
-    }
-
-    /// Leaves out the facts that a node is too old to read.
-    public mutating func dropUnreadable(in tables: ClusterTables) {
-        guard StoredFeature.refusal(of: [.commitReview], in: tables) != nil else { return }
-        awaitsPoll = false
-        attempt?.warnings = []
-        for index in history.indices { (history[index].warnings, history[index].inputs) = ([], nil) }
     }
 
     /// The last line counts the warnings that are left out.

@@ -89,10 +89,8 @@ public struct ImageUpdater: Sendable {
     public func hasWork(_ tables: ClusterTables, now: Timestamp) -> Bool {
         guard tables.cluster?.isDrill == false else { return false }
         let stored = tables.imageUpdates
-        let isDue =
-            !stored.runs.isEmpty || !stored.watched.isEmpty || stored.isCheckDue(at: now)
+        return !stored.runs.isEmpty || !stored.watched.isEmpty || stored.isCheckDue(at: now)
             || !scheduled(tables, now).isEmpty
-        return isDue && StoredFeature.refusal(of: [.imageUpdate], in: tables) == nil
     }
 
     public mutating func step(_ tables: ClusterTables, now: Timestamp, random: inout SeededRandom) -> Step {

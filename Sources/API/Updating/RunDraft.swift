@@ -37,11 +37,9 @@ struct RunDraft {
             part.estimatedBytes <= StateLimits.estimatedTransactionBytes
         else { return skip(group, "the stack is too large for one update: deploy its files", &random) }
         (run.deployment, run.updating, run.image) = (id, group.map(\.name), group[0].target)
-        if StoredFeature.refusal(of: [.imageProbation], in: tables) == nil {
-            run.probation = ImageProbation()
-            // An earlier image of this run may have interrupted them since.
-            run.probation?.steady = group.filter { tables.isSteady($0.service, at: run.since) }.map(\.name)
-        }
+        run.probation = ImageProbation()
+        // An earlier image of this run may have interrupted them since.
+        run.probation?.steady = group.filter { tables.isSteady($0.service, at: run.since) }.map(\.name)
         var deployment = record(id)
         (deployment.rollsBack, deployment.timeout) = (true, timeout(for: plan.specs))
         (deployment.phase, deployment.hasPlan, deployment.isOfImageUpdate) = (.applying, true, true)

@@ -203,10 +203,9 @@ extension ServiceSpec {
     var updateSchedule: CronExpression? { labels[ImageUpdates.label].flatMap { try? CronExpression($0) } }
 
     /// Says why the service's label for automatic updates has no effect.
-    public func warningsOfAutoUpdate(in tables: ClusterTables) -> [String] {
+    public var warningsOfAutoUpdate: [String] {
         guard let text = labels[ImageUpdates.label] else { return [] }
-        var reason = StoredFeature.refusal(of: [.imageUpdate], in: tables)?.message
-        if stack == nil { reason = ImageHold.stackless.reason }
+        var reason = stack == nil ? ImageHold.stackless.reason : nil
         do throws(Failure) { _ = try CronExpression(text) } catch { reason = error.message }
         return reason.map { ["service \(name) is not updated automatically: \($0)"] } ?? []
     }

@@ -117,7 +117,7 @@ public actor Daemon {
                     ServiceValidation.warningsOfAliases(in: spec)
                     + spec.warningsOfReplicaVolumes(replacing: existing?.spec)
                     + tables.warningsOfCommonVolumes(in: spec, of: existing)
-                    + spec.warningsOfAutoUpdate(in: tables)
+                    + spec.warningsOfAutoUpdate
                 guard let existing else { return warnings }
                 return warnings + tables.warningsOfUnheardNodes(updating: existing)
                     + tables.warningsOfPlacement(updating: existing, to: spec)

@@ -139,7 +139,6 @@ extension EngineAPI {
     func list(_ image: ClusterImage, inPlaceOf before: ClusterImage?? = nil) async throws {
         // The callers of this method have checked the name, which is all that a deployer changes of the cluster's object.
         try await keepingRecord(of: caller).write { tables in
-            if let refusal = StoredFeature.refusal(of: [.clusterImage], in: tables) { throw refusal }
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
             let present = stored.images.first { $0.repository == image.repository && $0.tag == image.tag }
             if let before, before != present {
@@ -205,8 +204,7 @@ extension EngineAPI {
             let tables = try? await tablesWithTimeout()
         else { return nil }
         let pushed = tables.cluster?.image(named: image)
-        if pushed == nil || refusal(ofNaming: name, in: tables) == nil,
-            StoredFeature.refusal(of: [.clusterImage], in: tables) == nil, let record = try await unpushed(name),
+        if pushed == nil || refusal(ofNaming: name, in: tables) == nil, let record = try await unpushed(name),
             let digest = record.manifest?.digest
         {
             let platform = APIImagePlatform(architecture: record.architecture, os: record.os)

@@ -209,9 +209,6 @@ private struct PlanDraft {
     /// The deployment goes on without hooks and conditions that its revision could not keep. Its client says so when it
     /// stores that revision.
     private mutating func dropRefusedProcedures() {
-        for (index, step) in plan.services.enumerated() {
-            plan.services[index].procedure = step.procedure?.storable(in: tables)
-        }
         let procedures = plan.services.compactMap(\.procedure)
         guard procedures.contains(where: { !$0.isEmpty }) else { return }
         var history = RevisionHistory(ofStack: stack, in: tables, now: api.cluster.now())

@@ -56,9 +56,6 @@ struct FormerBackups {
         while true {
             let tables = try await api.managerTables()
             guard var cluster = tables.cluster else { throw DockerTexts.notInSwarm }
-            if let refusal = StoredFeature.refusal(of: [.awaitedData], in: tables) {
-                return ["volumes that exist only in backups start empty: \(refusal.message)"]
-            }
             let surplus = cluster.awaited.add(found)
             if hasReadKit { cluster.awaited.isKitUnread = false }
             do {

@@ -82,7 +82,6 @@ extension EngineAPI {
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
             try change(&stored.imageUpdates, tables)
             if stored == tables.cluster { return [] }
-            if let refusal = StoredFeature.refusal(of: [.imageUpdate], in: tables) { throw refusal }
             return [.update(.cluster(stored), bySpec: false)]
         }
     }

@@ -113,7 +113,6 @@ extension EngineAPI {
         var files: FilesReference?
         try await write { tables in
             files = nil
-            guard StoredFeature.refusal(of: [.keptFile], in: tables) == nil else { return [] }
             let known = tables.revisions(of: .files(deployment.stack)).first { $0.written == written }
             guard known != nil || hasRoom(for: written, in: tables) else { return [] }
             var reference = FilesReference(id: known?.id ?? freshRevisionID())

@@ -1,15 +1,10 @@
 import ClusterModel
-import DockerSchema
 
 extension ServiceChanges {
     /// Keeps `x-egress` and `x-allow` through the deployment of a client that drops these keys. A limit on processes
     /// only gets a warning, because such a client may have set it, and then removes it in this way.
-    static func keepGuards(of current: ServiceSpec, in spec: inout ServiceSpec, from client: SpecClient, isWhole: Bool)
-        -> [String]
-    {
-        let isOlder =
-            if case .swarmctl(let version) = client { version < StoredFeature.trafficGuard.since } else { false }
-        guard isOlder || !isWhole else { return [] }
+    static func keepGuards(of current: ServiceSpec, in spec: inout ServiceSpec, isWhole: Bool) -> [String] {
+        guard !isWhole else { return [] }
         var warnings: [String] = []
         if current.task.limits.pids > 0, spec.task.limits.pids <= 0 {
             warnings.append(

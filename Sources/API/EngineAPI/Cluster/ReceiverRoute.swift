@@ -53,10 +53,6 @@ extension EngineAPI {
     fileprivate func addReceiver(_ receiver: NotificationReceiver) async throws -> Docker.ReceiverStatus {
         var (before, after) = (Notifications(), Notifications())
         try await write { tables in
-            let isNewer = [.mail, .telegram].contains(receiver.target.format)
-            if let refusal = StoredFeature.refusal(of: [isNewer ? .messageChannel : .notification], in: tables) {
-                throw refusal
-            }
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
             before = stored.notifications
             try stored.notifications.add(receiver)

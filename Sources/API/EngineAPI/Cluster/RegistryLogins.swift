@@ -55,7 +55,6 @@ extension EngineAPI {
     }
 
     private static func cluster(of tables: ClusterTables, with login: RegistryLogin) throws -> Cluster {
-        if let refusal = StoredFeature.refusal(of: [.registryLogin], in: tables) { throw refusal }
         guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
         stored.keep(login)
         guard stored.logins.count <= EngineLimits.registryLogins else {

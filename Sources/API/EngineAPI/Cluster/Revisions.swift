@@ -36,7 +36,7 @@ enum StackRoute: SubjectRoute {
 
 extension EngineAPI {
     func serviceRevisions(_ name: String) async throws -> Response {
-        let tables = try await tablesWithRevisions()
+        let tables = try await managerTables()
         let service = try Lookup.service(name, in: tables)
         let outcome = VersionOutcome(of: service, in: tables, now: cluster.now())
         return try Reply.json(
@@ -62,7 +62,7 @@ extension EngineAPI {
     }
 
     fileprivate func stackRevisions(_ name: String) async throws -> Response {
-        let tables = try await tablesWithRevisions()
+        let tables = try await managerTables()
         let history = RevisionHistory(ofStack: name, in: tables, now: cluster.now())
         guard !history.entries.isEmpty else { throw Failure(.notFound, "stack \(name) not found") }
         let target = try? RevisionHistory(ofStack: name, in: tables, now: cluster.now(), isReplaced: true)
@@ -87,7 +87,6 @@ extension EngineAPI {
         let now = cluster.now()
         var number: UInt64 = 0
         try await writeInSteps { tables, _ in
-            if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             var history = RevisionHistory(ofStack: name, in: tables, now: now)
             try keep(procedures, in: &history, ofStack: name, in: tables)
             // A deployment sends its procedures at its end, and none when it saves the point of return.
@@ -112,7 +111,7 @@ extension EngineAPI {
         in tables: ClusterTables
     ) throws(Failure) {
         try checkHooks(of: procedures, replacing: history.entries.last, ofStack: name, in: tables)
-        history.keep(procedures.map { $0.storable(in: tables) })
+        history.keep(procedures)
         let stated = (history.entries.last?.procedures ?? []).map(\.withoutFileReading).filter { !$0.isEmpty }
         let bytes = stated.reduce(0) { $0 + $1.estimatedBytes }
         guard bytes <= DeploymentLimits.procedureBytes else {
@@ -120,7 +119,6 @@ extension EngineAPI {
                 .invalidArgument,
                 "the hooks and conditions of a stack take more than \(DeploymentLimits.procedureBytes) bytes")
         }
-        if bytes > 0, let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
     }
 
     /// A stored hook runs with its service's rights when an administrator deploys the exported stack. So a deployer sets
@@ -162,7 +160,6 @@ extension EngineAPI {
         }
         var plan: (target: RevisionHistory.Entry, history: RevisionHistory)?
         try await writeInSteps { tables, hasBegun in
-            if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             // A stack that is half rolled back is no revision, and does not choose another target.
             let begun = hasBegun ? plan : nil
             var history = begun?.history ?? RevisionHistory(ofStack: name, in: tables, now: now, isReplaced: true)
@@ -191,15 +188,12 @@ extension EngineAPI {
         if !forgets {
             try await cancelUnattendedDeployments(ofStack: name)
             try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0)
-            if StoredFeature.refusal(of: [.history], in: before) == nil {
-                let entry = HistoryEntry(
-                    HistoryID(value: cluster.freshID()), rollbackOf: name, to: plan?.target.number ?? 0,
-                    by: before.storedAuthor(caller, ofStack: name, now: now), at: now)
-                // An error would make the caller repeat a rollback that has happened, and so undo it.
-                do { _ = try await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now())) } catch
-                {
-                    warn("the history of \(name) may lack its rollback: \(error)")
-                }
+            let entry = HistoryEntry(
+                HistoryID(value: cluster.freshID()), rollbackOf: name, to: plan?.target.number ?? 0,
+                by: before.storedAuthor(caller, ofStack: name, now: now), at: now)
+            // An error would make the caller repeat a rollback that has happened, and so undo it.
+            do { _ = try await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now())) } catch {
+                warn("the history of \(name) may lack its rollback: \(error)")
             }
         }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
@@ -260,13 +254,6 @@ extension EngineAPI {
     }
 
     func freshRevisionID() -> RevisionID { RevisionID(value: cluster.freshID()) }
-
-    /// - Throws: ``Failure`` while some node is too old to read revisions. The cluster stores none until then.
-    private func tablesWithRevisions() async throws -> ClusterTables {
-        let tables = try await managerTables()
-        if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
-        return tables
-    }
 }
 
 extension Exchange {
@@ -308,15 +295,5 @@ extension ClusterTables {
         let revisions = self.revisions(of: .stack(stack))
         guard !revisions.isEmpty, services(ofStack: stack).allSatisfy({ $0.id == service.id }) else { return [] }
         return revisions.map { .delete(.revision($0.id), version: $0.meta.version) }
-    }
-}
-
-extension ServiceProcedure {
-    /// The procedure without the fields that some node cannot read.
-    func storable(in tables: ClusterTables) -> ServiceProcedure {
-        if StoredFeature.refusal(of: [.startStep], in: tables) == nil { return self }
-        var result = StoredFeature.refusal(of: [.fileReading], in: tables) == nil ? self : withoutFileReading
-        result.appliesStartSteps = false
-        return result
     }
 }

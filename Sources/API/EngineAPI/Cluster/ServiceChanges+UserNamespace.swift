@@ -1,5 +1,4 @@
 import ClusterModel
-import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
@@ -11,8 +10,7 @@ extension ServiceChanges {
     static func keepUserNamespace(
         of current: ServiceSpec, in spec: inout ServiceSpec, from client: SpecClient, isWhole: Bool
     ) -> [String] {
-        let isAware =
-            if case .swarmctl(let version) = client { version >= StoredFeature.userNamespace.since } else { isWhole }
+        let isAware = isWhole || client.isSwarmctl
         let mode = current.task.container.userNamespace
         guard !isAware, mode != .host, spec.task.container.labels[UserNamespace.label] == nil else { return [] }
         spec.task.container.userNamespace = mode
@@ -23,7 +21,7 @@ extension ServiceChanges {
     }
 
     /// Refuses a required user namespace that cannot be given, and warns of another.
-    static func settleUserNamespace(of spec: inout ServiceSpec, in tables: ClusterTables) throws(Failure) -> [String] {
+    static func settleUserNamespace(of spec: inout ServiceSpec) throws(Failure) -> [String] {
         guard let text = spec.task.container.labels[UserNamespace.label] else { return [] }
         guard let mode = UserNamespace(rawValue: text) else {
             throw Failure(
@@ -31,11 +29,6 @@ extension ServiceChanges {
         }
         spec.task.container.userNamespace = mode
         if mode == .host { return [] }
-        if let refusal = StoredFeature.refusal(of: [.userNamespace], in: tables) {
-            if mode == .required { throw refusal }
-            spec.task.container.userNamespace = .host
-            return ["for now, service \(spec.name) runs without a user namespace: \(refusal.message)"]
-        }
         guard mode != .preferred, let obstacle = spec.task.userNamespaceObstacle else { return [] }
         if mode == .required { throw UserNamespace.refusal(of: "service \(spec.name)", obstacle) }
         return ["service \(spec.name) runs without a user namespace: \(obstacle)"]

@@ -13,38 +13,13 @@ enum ServiceChanges {
         resolving references: References, warnings: inout [String]
     ) throws(Failure) -> ServiceSpec {
         var spec = try ServiceSpec(body.value, resolving: references)
-        var update = try SpecUpdate(body, from: client, current: current, resolving: references)
-        let isOldSwarmctl = client == .swarmctl(EngineVersion(0, 2, 0))
-        if isOldSwarmctl, !hasFieldOfSecondRelease(body.value) {
-            let known = update.kept
-            update = try SpecUpdate(
-                body, from: .swarmctl(EngineVersion(0, 1, 0)), current: current, resolving: references)
-            warnings += update.kept.filter { !known.contains($0) }.map {
-                "\($0) is kept, because this swarmctl may not know it; version 0.3.0 and later can remove it"
-            }
-        }
+        let update = try SpecUpdate(body, from: client, current: current, resolving: references)
         warnings += update.warnings
         if !update.kept.isEmpty {
             do { spec = try ServiceSpec(update.spec, resolving: references) } catch { throw update.explain(error) }
         }
-        // Stable names are a label, which older versions of swarmctl replace with their default, `dnsrr`.
-        if isOldSwarmctl, current.hasStableNames, spec.endpointMode == .dnsrr {
-            spec.hasStableNames = true
-        }
         try ServiceValidation.validateAlone(spec)
         return spec
-    }
-
-    /// Whether the spec shows that its client is not `swarmctl` 0.1.0, which sends the same headers as 0.2.0.
-    private static func hasFieldOfSecondRelease(_ spec: Docker.ServiceSpec) -> Bool {
-        let container = spec.TaskTemplate?.ContainerSpec
-        if container?.HostConfig != nil || container?.PostStart != nil || container?.PreStop != nil { return true }
-        if container?.Privileges?.Seccomp != nil || spec.TaskTemplate?.Resources?.SwapBytes != nil { return true }
-        return (container?.Mounts ?? []).contains { mount in
-            let volume = mount.VolumeOptions
-            return mount.ImageOptions != nil || volume?.Labels != nil || volume?.DriverConfig != nil
-                || volume?.Subpath != nil
-        }
     }
 
     /// - Parameter revision: `previous`, or a number.
@@ -68,7 +43,6 @@ enum ServiceChanges {
             return ServiceUpdates.returned(service, to: try previous.withReferences(in: tables), now: now)
                 .withRuns(of: service, in: tables, now: now)
         }
-        if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
         let target = try RevisionHistory(of: service, in: tables).target(number, of: "service \(service.spec.name)")
         guard let spec = target.services.first else {
             throw Failure(.notFound, "service \(service.spec.name) has no revision \(number)")
@@ -78,42 +52,8 @@ enum ServiceChanges {
             .withRuns(of: service, in: tables, now: now)
     }
 
-    /// Refuses backups and standby copies while some nodes are too old for them, so that their labels are never dropped
-    /// with the others. Likewise a start period without a probe, for which older managers would refuse all updates.
-    static func checkPolicyLabels(of spec: ServiceSpec, in tables: ClusterTables) throws(Failure) {
-        var features: [StoredFeature] = []
-        if !spec.backupLabels.isEmpty { features.append(.backupRepository) }
-        if !spec.kitDumps.isEmpty { features.append(.kitDump) }
-        if spec.standbyInterval != nil { features.append(.volumeTransfer) }
-        if spec.task.container.mounts.contains(where: { $0.volume?.labels[Standby.label] == "1d" }) {
-            features.append(.volumeProtection)
-        }
-        if spec.startPeriodWithoutProbe != nil { features.append(.listeningPort) }
-        if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
-    }
-
-    /// Drops volume labels while some nodes are too old to read them. `docker stack deploy` labels every volume, and
-    /// must keep working during an upgrade. Likewise an AppArmor profile, which older versions accepted and ignored.
-    ///
-    /// - Returns: warnings for the client.
-    static func removeUnreadSettings(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
-        removeUnreadProfile(from: &spec, in: tables) + removeUnreadLabels(from: &spec, in: tables)
-    }
-
-    private static func removeUnreadProfile(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
-        let profile = spec.task.container.host.appArmorProfile
-        guard !profile.isEmpty, let refusal = StoredFeature.refusal(of: [.access], in: tables, as: "it") else {
-            return []
-        }
-        spec.task.container.host.appArmorProfile = ""
-        if profile == HostSettings.noAppArmorProfile, tables.cluster?.spec.protections.usesAppArmor != true {
-            return []
-        }
-        return ["for now, apparmor=\(profile) is ignored: \(refusal.message)"]
-    }
-
-    /// Older versions kept a disabled AppArmor only as a spelling, which Docker's clients send back with every update.
-    /// Storing it replaces the tasks, so that waits until they change anyway, or until it has an effect.
+    /// Versions before 0.5.0 stored a disabled AppArmor only as a spelling, which Docker's clients send back with every
+    /// update. Storing it replaces the tasks, so that waits until they change anyway, or until it has an effect.
     static func deferDisabledProfile(of service: Service, in spec: inout ServiceSpec, _ tables: ClusterTables) {
         guard spec.task.container.host.appArmorProfile == HostSettings.noAppArmorProfile,
             tables.cluster?.spec.protections.usesAppArmor != true
@@ -125,29 +65,6 @@ enum ServiceChanges {
         without.task.container.host.appArmorProfile = ""
         ServiceUpdates.nameSlots(in: &without, of: service.spec, in: tables)
         if service.spec.task.makesSameTask(as: without.task) { spec.task.container.host.appArmorProfile = "" }
-    }
-
-    private static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
-        guard let refusal = StoredFeature.refusal(of: [.volumeLabels], in: tables), spec.task.removeVolumeLabels()
-        else {
-            return []
-        }
-        return ["for now, volumes are created without their labels: \(refusal.message)"]
-    }
-
-    /// Drops image platforms while some nodes are too old to read them. Clients add them automatically, and must keep
-    /// working during an upgrade.
-    ///
-    /// - Returns: a warning if some node cannot run the image.
-    static func removeUnreadPlatforms(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
-        let platforms = spec.task.placement.platforms
-        guard !platforms.isEmpty, let refusal = StoredFeature.refusal(of: [.imagePlatform], in: tables) else {
-            return []
-        }
-        spec.task.placement.platforms = []
-        let nodes = tables.nodes.sorted.compactMap(\.description)
-        if nodes.allSatisfy({ node in platforms.contains { $0.runs(on: node) } }) { return [] }
-        return ["for now, tasks may be placed on nodes with another platform than the image: \(refusal.message)"]
     }
 
     /// Drops the old image's platforms, which clients leave in a spec when they change the image. A client that has

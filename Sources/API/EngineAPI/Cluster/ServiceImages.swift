@@ -120,14 +120,3 @@ extension RegistryAttempts {
         }
     }
 }
-
-extension Exchange {
-    /// Whether an update asks to resolve the tag that the service already has. Before 0.5.0, `swarmctl stack deploy
-    /// --resolve-image changed` sends the parameter for unchanged images too.
-    func resolvesAgain(_ current: ServiceSpec) -> Bool {
-        if case .swarmctl(let version) = specClient, version < EngineVersion(0, 5, 0), current.stack != nil {
-            return false
-        }
-        return query.flag("resolveImage")
-    }
-}

@@ -22,17 +22,15 @@ extension EngineAPI {
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         let protection = KeptProtection(spec, replacing: nil, isWhole: body.value.isWhole, in: tables)
         spec = protection.spec
-        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        warnings += protection.warnings
         try refuseGuesses(inRoutesOf: spec, tables)
-        warnings += try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
+        warnings += try ServiceChanges.settleUserNamespace(of: &spec)
         ServiceUpdates.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)
         spec.task.container.registryAuth = try exchange.account(for: spec, of: nil, in: tables, warnings: &warnings)
         try await checkLocalImages(of: spec)
         try await pinImage(of: &spec, exchange, warnings: &warnings)
-        warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
         spec.spelling = exchange.isFromSwarmctl ? nil : SpecSpelling(body.value)
         spec.spellsOutProtection = protection.isSpelledOut
         var write = try checked(spec, replacing: nil, exchange, in: tables, warnings: &warnings)
@@ -69,19 +67,16 @@ extension EngineAPI {
         } else if body.value.Mode?.Replicated != nil {
             ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         }
-        warnings += ServiceChanges.keepContainerName(
-            of: current, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole, tables)
-        warnings += ServiceChanges.keepGuards(
-            of: current.spec, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole)
+        warnings += ServiceChanges.keepContainerName(of: current, in: &spec, isWhole: body.value.isWhole, tables)
+        warnings += ServiceChanges.keepGuards(of: current.spec, in: &spec, isWhole: body.value.isWhole)
         let isReviewed = WriterDeclaration(exchange).isReviewed
         let protection = KeptProtection(
             spec, replacing: current.spec, isWhole: body.value.isWhole, isReviewed: isReviewed, in: tables)
         spec = protection.spec
-        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        warnings += protection.warnings
         warnings += ServiceChanges.keepUserNamespace(
             of: current.spec, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole)
-        warnings += try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
+        warnings += try ServiceChanges.settleUserNamespace(of: &spec)
         if body.value.EndpointSpec?.Mode?.isEmpty ?? true {
             spec.endpointMode = current.spec.endpointMode
             if current.spec.hasStableNames { spec.hasStableNames = true }
@@ -120,12 +115,11 @@ extension EngineAPI {
         try await checkLocalImages(of: spec, replacing: current.spec)
         try await keepShippedFiles(of: current.spec, in: &spec)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
-        if spec.task.container.image != current.spec.task.container.image || exchange.resolvesAgain(current.spec) {
+        if spec.task.container.image != current.spec.task.container.image || exchange.query.flag("resolveImage") {
             try await pinImage(of: &spec, replacing: current.spec, exchange, warnings: &warnings)
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
         try tables.checkPlatforms(updating: current, to: spec)
-        warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
     }
 
     /// Checks the spec against the cluster, after the services in `portsFrom` have released their ports.

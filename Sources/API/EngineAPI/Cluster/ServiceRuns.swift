@@ -65,8 +65,7 @@ extension EngineAPI {
         try refuseGuesses(inRoutesOf: spec, tables)
         let stored = tables.service(named: spec.name)
         if stored?.spec.stack != spec.stack { try ServiceName.checkIsFree(spec.name, in: tables) }
-        warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
-        warnings += try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
+        warnings += try ServiceChanges.settleUserNamespace(of: &spec)
         spec.task.container.registryAuth = try exchange.account(for: spec, of: stored, in: tables, warnings: &warnings)
         try await checkLocalImages(of: spec, replacing: stored?.spec)
         if spec.task.container.image != stored?.spec.task.container.image {

@@ -80,9 +80,7 @@ struct ServiceTrial {
         var spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, by: api, locals: locals))
         do {
             try ServiceValidation.validateAlone(spec)
-            try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-            _ = ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
-            _ = try ServiceChanges.settleUserNamespace(of: &spec, in: tables)
+            _ = try ServiceChanges.settleUserNamespace(of: &spec)
             try api.refuseGuesses(inRoutesOf: spec, tables)
             try expectRepositories(of: spec)
             try expectSecrets(ofRoutes: spec)

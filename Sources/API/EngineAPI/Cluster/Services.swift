@@ -98,7 +98,7 @@ extension Service: UpdatableKind {
         let tables = try await api.managerTables()
         let current = try Lookup.service(name, in: tables)
         var (write, warnings) = try await api.prepareUpdate(of: current, body, exchange, in: tables)
-        write.sentForm = exchange.sentForm(of: body.value, in: tables)
+        write.sentForm = exchange.sentForm(of: body.value)
         var wanted = current
         wanted.spec = write.spec
         let delays = tables.delaysOfVirtualIPs(of: wanted)
@@ -180,7 +180,7 @@ extension EngineAPI {
         let id = ServiceID(value: cluster.freshID())
         let (prepared, warnings) = try await prepareCreation(of: id, body, exchange, in: tables)
         var write = prepared
-        write.sentForm = exchange.sentForm(of: body.value, in: tables)
+        write.sentForm = exchange.sentForm(of: body.value)
         let (picksName, now) = (body.value.Name?.isEmpty ?? true, cluster.now())
         let delays = tables.delaysOfVirtualIPs(of: write.service(id, in: tables, now: now))
         let written = try await self.write(picksName: picksName) { tables in
@@ -208,9 +208,9 @@ extension Exchange {
         return query.flag("insertDefaults", default: true) ? .docker : .withoutDefaults
     }
 
-    fileprivate func sentForm(of spec: Docker.ServiceSpec, in tables: ClusterTables) -> [String]? {
-        isFromSwarmctl || StoredFeature.refusal(of: [.sentForm], in: tables) != nil ? nil : spec.sentForm
+    fileprivate func sentForm(of spec: Docker.ServiceSpec) -> [String]? {
+        isFromSwarmctl ? nil : spec.sentForm
     }
 
-    var isFromSwarmctl: Bool { if case .swarmctl = specClient { true } else { false } }
+    var isFromSwarmctl: Bool { specClient.isSwarmctl }
 }

@@ -59,7 +59,6 @@ extension EngineAPI {
                 key = stored
                 return []
             }
-            if let refusal = StoredFeature.refusal(of: [.stackSource], in: tables) { throw refusal }
             let stored = tables.stack(named: place.name)
             var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: place.name)
             if place.isForPreviews { record.previewAgeKey = key.bytes } else { record.ageKey = key.bytes }

@@ -64,8 +64,6 @@ extension EngineAPI {
         let removed = try [Allowance](byKind: request.Remove ?? [:])
         var added: [Allowance] = []
         try await write { tables in
-            let feature: StoredFeature = asked.contains { $0.kind.isDemand } ? .demand : .access
-            if let refusal = StoredFeature.refusal(of: [feature], in: tables) { throw refusal }
             var needed: [Allowance] = []
             if request.AsItRuns == true {
                 guard !tables.services(ofStack: stack).isEmpty else {

@@ -24,7 +24,6 @@ enum StackStopRoute: SubjectRoute {
             try await api.changeRecord(ofStack: name) { record, tables in
                 try Self.checkServices(of: name, in: tables)
                 guard record.stoppedAt == nil else { return }
-                if let refusal = StoredFeature.refusal(of: [.stackStop], in: tables) { throw refusal }
                 if let obstacle = tables.obstacle(toStopping: name) { throw Failure(.conflict, obstacle) }
                 (record.stoppedAt, record.startedAt) = (api.cluster.now(), nil)
             }

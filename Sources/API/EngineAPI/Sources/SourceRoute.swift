@@ -167,7 +167,6 @@ extension EngineAPI {
             var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: name)
             let former = record
             try change(&record, tables)
-            record.source?.dropUnreadable(in: tables)
             if record == former { return others(tables) }
             guard stored != nil else {
                 try EngineAPI.checkName(ofStack: name)
@@ -287,7 +286,7 @@ extension EngineAPI {
             try source.apply(
                 push, by: former?.runner ?? caller.author.name, revision: revision, in: tables, now: cluster.now())
             answer = PushAnswer(DeployedCommit: source.deployed?.commit, ReturnTo: source.returnRevision)
-            answer.Baseline = source.baseline(in: tables)
+            answer.Baseline = source.baseline
             stored = source
         }
         return answer

@@ -151,7 +151,6 @@ extension EngineAPI {
             var user = isNew ? try newUser(name, in: tables) : try tables.existingUser(name)
             try user.apply(change, invitation: UserSecret.digest(of: secret.utf8), in: tables, at: cluster.now())
             if let link {
-                if let refusal = StoredFeature.refusal(of: [.personalLogin], in: tables) { throw refusal }
                 try user.setLink(UserSecret.digest(of: link.secret.utf8), for: link.seconds, at: cluster.now())
             }
             try checkOwnGrant(ifUser: user.id, becomes: user)
@@ -181,7 +180,6 @@ extension EngineAPI {
     }
 
     private func newUser(_ name: String, in tables: ClusterTables) throws(Failure) -> User {
-        if let refusal = StoredFeature.refusal(of: [.access], in: tables) { throw refusal }
         guard tables.user(named: name) == nil else {
             throw Failure(
                 .alreadyExists,

@@ -11,8 +11,6 @@ struct HistoryWatch: Sendable {
     static let confirmingSurveys = 3
     /// A problem that returns within this time continues its entry.
     static let relapseWindow = Duration.seconds(600)
-    /// A new leader takes a problem of this age for one from before the upgrade.
-    static let inheritedAge = Duration.seconds(300)
     /// Entries that one survey may write, and that it may delete.
     static let writesPerSurvey = 20
     static let deletionsPerSurvey = 100
@@ -21,10 +19,7 @@ struct HistoryWatch: Sendable {
 
     private var listed: [String: Streak] = [:]
     private var missed: [HistoryID: Streak] = [:]
-    /// The problems from before every node could read the history. They do not end the way back to the former version.
-    private var inherited: Set<String>?
-
-    var hasSurveyed: Bool { inherited != nil }
+    private(set) var hasSurveyed: Bool = false
 
     /// Whether further surveys of the same problems change nothing.
     var isSettled: Bool { missed.isEmpty && listed.values.allSatisfy { $0.surveys >= Self.confirmingSurveys } }
@@ -35,17 +30,12 @@ struct HistoryWatch: Sendable {
     {
         func longer(_ streak: Streak?) -> Streak { (streak?.since ?? now, (streak?.surveys ?? 0) + 1) }
         listed = Dictionary(present.map { ($0.subject, longer(listed[$0.subject])) }) { first, _ in first }
-        let isStorable = StoredFeature.refusal(of: [.history], in: tables) == nil
-        let old = Set(
-            present.filter { !isStorable || inherited?.contains($0.subject) ?? Self.isOld($0, now: now) }.map(\.subject)
-        )
-        inherited = old
+        hasSurveyed = true
         var seen: Set<String> = []
         let confirmed = present.filter {
             ($0.task != nil || listed[$0.subject]?.surveys ?? 0 >= Self.confirmingSurveys)
                 && seen.insert($0.subject).inserted
         }
-        guard tables.format >= StoredFeature.history.format || !seen.isSubset(of: old) else { return [] }
 
         let stored = tables.history.sorted.sorted { ($0.began, $0.meta.specVersion) < ($1.began, $1.meta.specVersion) }
         let gone = stored.filter { $0.ended == nil && listed[$0.subject] == nil }
@@ -59,12 +49,6 @@ struct HistoryWatch: Sendable {
         let excess = Self.excess(of: stored, now: now)
         writes += begin(confirmed, after: stored.filter { !excess.contains($0.id) }, now: now, id: id)
         return writes.prefix(Self.writesPerSurvey) + excess.map { Change.delete(.history($0), version: nil) }
-    }
-
-    /// Judges the problems of a leader's first survey. The loss of its predecessor has no recorded beginning.
-    private static func isOld(_ problem: HistoryEntry, now: Timestamp) -> Bool {
-        let root = problem.cause.isEmpty ? problem.subject : problem.cause
-        return now - problem.began > inheritedAge && !root.hasPrefix(Problem.Kind.nodeDown.name)
     }
 
     /// Whether a lasting problem needs a new entry: it has a log of its own now, a failed update was rolled back, or a

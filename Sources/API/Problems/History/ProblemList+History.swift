@@ -28,9 +28,6 @@ extension Docker.ProblemList {
             ($0.began, $0.cause, $0.meta.specVersion) < ($1.began, $1.cause, $1.meta.specVersion)
         }
         .map { Docker.PastEvent($0, isWhole: rights.mayDeploy($0.stack)) }
-        if StoredFeature.refusal(of: [.history], in: tables) != nil {
-            HistoryIncomplete = "problems are recorded once every node runs \(StoredFeature.history.since)"
-        }
     }
 }
 

@@ -28,14 +28,6 @@ struct KitBinds: Sendable {
         }
         for attempt in 1...Self.attempts {
             let tables = attempt == 1 && !measuresFiles ? manager.tables : try await manager.freshTables()
-            if StoredFeature.refusal(of: [.kitScope], in: tables) != nil {
-                return (
-                    .blank,
-                    [
-                        "binds and plain containers are left out until all nodes are upgraded: then run \(Remedy.createKit) again"
-                    ]
-                )
-            }
             let hasKit: Bool = tables.cluster?.kit != nil
             let asked: KitScope = hasKit ? tables.kitScope : tables.newKitScope
             let (surveys, faults) = await surveys(tables, asked, measuresFiles: measuresFiles)

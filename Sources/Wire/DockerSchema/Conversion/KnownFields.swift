@@ -23,6 +23,8 @@ public enum SpecClient: Hashable, Sendable {
         }
     }
 
+    public var isSwarmctl: Bool { if case .swarmctl = self { true } else { false } }
+
     /// - Parameter field: nil for a field that has no row in ``KnownField/service``.
     func knows(_ field: KnownField?) -> Bool {
         switch self {

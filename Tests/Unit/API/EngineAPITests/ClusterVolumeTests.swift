@@ -217,15 +217,6 @@ import Testing
         }
     }
 
-    @Test(arguments: [["swarm.backup": "/mnt/backup"], ["swarm.standby": "30s"]])
-    func policyLabelsAreRefusedRatherThanDroppedForOlderNodes(labels: [String: String]) async throws {
-        try await FakeEngine.serve { engine in
-            try await engine.cluster.addWorker(2, version: "0.1.0")
-            let answer = try await TestClient(engine: engine).send("POST", "/services/create", mounting(labels))
-            #expect(answer.status == 400 && answer.message.contains("node n2 runs 0.1.0"), "\(answer.text)")
-        }
-    }
-
     @Test func aTrialExpectsTheRepositoryThatTheDeploymentAdds() async throws {
         let check: ServiceCheck = { _, tables in
             guard tables.cluster?.repository(at: "/mnt/backup") != nil else { throw Failure(.notFound, "unknown") }

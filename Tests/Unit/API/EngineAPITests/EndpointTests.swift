@@ -61,35 +61,11 @@ import Testing
         }
     }
 
-    @Test func volumeLabelsAreDroppedWithAWarningWhileANodeIsTooOld() async throws {
+    @Test func updatesKeepTheEndpointMode() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
-            let old = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
-            let change = Change.observeNode(NodeID(value: 77), NodeStatus(state: .ready), old)
-            _ = try await engine.cluster.propose(Transaction([change], time: engine.cluster.now()))
-            var spec = serviceSpec("web")
-            var mount = Docker.Mount(mountType: "volume", Source: "data", Target: "/data")
-            mount.VolumeOptions = Docker.VolumeOptions(Labels: ["com.docker.stack.namespace": "app"])
-            spec.TaskTemplate?.ContainerSpec?.Mounts = [mount]
-            let answer = try await client.send("POST", "/services/create", spec)
-            #expect(answer.status == 201)
-            #expect(
-                answer.text.contains(
-                    "for now, volumes are created without their labels: a volume with labels needs version 0.2.0"))
-            let service = try #require(try await engine.cluster.tables().services.sorted.first)
-            #expect(service.spec.task.container.mounts.first?.volume == VolumeDefinition())
-        }
-    }
-
-    @Test func aVirtualIPWarnsOfAnOldNodeAndUpdatesKeepTheEndpointMode() async throws {
-        try await FakeEngine.serve { engine in
-            let client = TestClient(engine: engine)
-            let old = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
             let network = Network(id: NetworkID(value: 9), spec: NetworkSpec(name: "shop"))
-            let changes: [Change] = [
-                .observeNode(NodeID(value: 77), NodeStatus(state: .ready), old), .create(.network(network)),
-            ]
-            _ = try await engine.cluster.propose(Transaction(changes, time: engine.cluster.now()))
+            try await engine.cluster.apply([.create(.network(network))])
             var spec = serviceSpec("web")
             spec.TaskTemplate?.Networks = [Docker.NetworkAttachmentConfig(Target: "shop")]
             spec.EndpointSpec = Docker.EndpointSpec(Mode: "dnsrr")
@@ -111,10 +87,8 @@ import Testing
             #expect(try await client.send("POST", update, spec).status == 200)
             #expect(try await engine.cluster.tables().services[steady.id]?.spec.hasStableNames == true)
             spec.Name = "other"
-            let answer = try await client.send("POST", "/services/create", spec)
-            #expect(
-                answer.text.contains(
-                    "and its name resolves to its tasks' addresses: a virtual IP needs version 0.2.0"))
+            #expect(try await client.send("POST", "/services/create", spec).status == 201)
+            #expect(try await engine.cluster.tables().service(named: "other")?.spec.endpointMode == .vip)
         }
     }
 

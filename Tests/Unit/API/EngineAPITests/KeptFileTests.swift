@@ -280,20 +280,4 @@ private struct Shop {
             }
         }
     }
-
-    @Test func `With an older node, the deployment goes on without files`() async throws {
-        try await Shop.serve { shop in
-            // The teams' services have start steps, which no older node reads.
-            try await shop.ask(.admin, "DELETE /services/bank_web")
-            await shop.teams.cluster.lowerFormat(to: .stackRestore)
-            var node = try #require(try await shop.tables.nodes.sorted.first)
-            node.description?.engineVersion = "0.8.0"
-            let change = Change.observeNode(node.id, node.status, node.description)
-            _ = try await shop.teams.cluster.propose(Transaction([change], time: shop.teams.cluster.now()))
-            try await shop.deploy(Shop.files("one"), image: "web:1")
-            #expect(try await shop.view().Revision == 1)
-            #expect(try await shop.stored() == [])
-            #expect(try await shop.tables.format < StoredFeature.keptFile.format)
-        }
-    }
 }

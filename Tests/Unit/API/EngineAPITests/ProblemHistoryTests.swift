@@ -46,14 +46,6 @@ import Testing
         #expect(tables.history.count == 0)
     }
 
-    @Test mutating func `Only a new problem raises the format`() throws {
-        let old = Self.problem("backup-overdue/a")
-        try survey([old], times: 10)
-        #expect(tables.format < StoredFeature.history.format)
-        try survey([old, Self.problem("crash-loop/a")])
-        #expect(tables.format == StoredFeature.history.format && tables.history.count == 2)
-    }
-
     @Test mutating func `A new leader records the loss of its predecessor`() throws {
         try survey([Self.problem("node-down/1", stack: "")])
         #expect(tables.history.count == 1)
@@ -86,7 +78,7 @@ import Testing
             (entry.ended, entry.log) = (entry.began, [String(repeating: "x", count: logBytes)])
             return .history(entry)
         }
-        tables = ClusterTables(objects: objects, index: 1, format: StoredFeature.history.format)
+        tables = ClusterTables(objects: objects, index: 1)
         try survey([], times: 8)
         let kept = tables.history.sorted
         #expect(kept.count <= HistoryLimits.entries && kept.first?.stack == "blog")

@@ -55,15 +55,4 @@ import Testing
             #expect(try await pull("other:5000/web") == nil)
         }
     }
-
-    @Test func loginIsRejectedWhileANodeIsTooOld() async throws {
-        try await FakeEngine.serve { engine in
-            let old = Node(
-                id: NodeID(value: 9), spec: NodeSpec(role: .worker),
-                description: NodeDescription(hostname: "old", resources: Resources(), engineVersion: "0.1.0"))
-            try await engine.cluster.apply([.create(.node(old))])
-            let refused = try await login(TestClient(engine: engine), "right")
-            #expect(refused.status == 400 && refused.message.contains("node old runs 0.1.0"), "\(refused)")
-        }
-    }
 }

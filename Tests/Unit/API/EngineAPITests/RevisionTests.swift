@@ -144,28 +144,4 @@ import Testing
             )
         }
     }
-
-    /// An old manager could not read revisions.
-    @Test func revisionsAreUnavailableWhileANodeIsTooOld() async throws {
-        try await FakeEngine.serve { engine in
-            let client = TestClient(engine: engine)
-            let old = Node(
-                id: NodeID(value: 78), spec: NodeSpec(role: .manager),
-                description: NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.1.0"))
-            try await engine.cluster.apply([.create(.node(old))])
-            for version in 1...2 { try await deploy("a", image: "v\(version)", client) }
-            #expect(try await images(engine) == ["a v2"])
-            #expect(try await engine.cluster.tables().revisions.count == 0)
-            let since = StoredFeature.revision.since
-            let text = "a revision of a service or stack needs version \(since) on every node: node n2 runs 0.1.0"
-            for (method, path) in [
-                ("GET", "/stacks/shop/revisions"), ("POST", "/stacks/shop/revisions"),
-                ("POST", "/stacks/shop/rollback"),
-                ("GET", "/services/a/revisions"),
-            ] {
-                let refused = try await client.send(method, path)
-                #expect(refused.status == 400 && refused.message.hasPrefix(text), "\(method) \(path): \(refused.text)")
-            }
-        }
-    }
 }

@@ -106,11 +106,6 @@ public actor FakeCluster: ClusterPort {
         return proposed
     }
 
-    /// Makes the state that of a cluster which has stored nothing newer than the feature.
-    public func lowerFormat(to feature: StoredFeature) {
-        state.restore(index: state.index, lastRemoval: state.lastRemoval, format: feature.format)
-    }
-
     /// From now on, writes are applied but fail as if the daemon had died before responding.
     public func dieAfterWrite() { diesAfterWrite = true }
 

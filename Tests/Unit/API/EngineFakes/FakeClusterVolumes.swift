@@ -41,13 +41,10 @@ public struct FakeClusterVolumes: ClusterVolumePort {
 
 extension FakeCluster {
     /// Adds a worker `nNUMBER`, whose id is that number.
-    public func addWorker(
-        _ number: UInt128, volumes: [NodeVolume] = [], version: String = EngineVersion.current.description
-    ) throws {
-        // Older nodes report no volumes, which would raise the state's format.
+    public func addWorker(_ number: UInt128, volumes: [NodeVolume] = []) throws {
         let description = NodeDescription(
             hostname: "n\(number)", resources: Resources(nanoCPUs: 2_000_000_000, memoryBytes: 4 << 30),
-            engineVersion: version, volumes: version == EngineVersion.current.description ? volumes : nil)
+            engineVersion: EngineVersion.current.description, volumes: volumes)
         let node = Node(
             id: NodeID(value: number), spec: NodeSpec(role: .worker), description: description,
             status: NodeStatus(state: .ready, address: "10.1.0.\(number)"))

@@ -335,14 +335,4 @@ import Testing
         try world.pass(seconds: 60)
         #expect(row?.Updating == true && row?.WaitsFor == nil && world.running("shop_web") == "two")
     }
-
-    @Test mutating func `With a node of the former release, the update is announced at once`() throws {
-        var node = try #require(world.tables.nodes.sorted.first)
-        node.description?.engineVersion = "0.8.0"
-        try world.apply([.observeNode(node.id, node.status, node.description)])
-        try add()
-        try update(["web": "two"], seconds: 20)
-        #expect(kinds == [.updated] && world.tables.imageUpdates.watched.isEmpty)
-        #expect(world.tables.deployments(ofStack: "shop").map(\.image) == [""])
-    }
 }

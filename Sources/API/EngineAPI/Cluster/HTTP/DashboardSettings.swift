@@ -48,7 +48,6 @@ extension FrontDoor {
     /// Checks that the dashboard's ports and host name are free in the cluster.
     func checkDashboard(in tables: ClusterTables) throws(Failure) {
         guard let dashboard else { return }
-        if let refusal = StoredFeature.refusal(of: [.dashboardDoor], in: tables) { throw refusal }
         if let conflict = tables.services.sorted.lazy.compactMap({ dashboardConflict(with: $0.spec) }).first {
             throw Failure(.alreadyExists, conflict)
         }

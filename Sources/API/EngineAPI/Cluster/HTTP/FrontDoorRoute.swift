@@ -97,12 +97,8 @@ enum FrontDoorRoute: SubjectRoute {
 
     private static func cluster(after request: Docker.HTTPSettings, in tables: ClusterTables) throws -> Cluster {
         guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
-        if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
         try stored.frontDoor.merge(request)
         let ports = stored.frontDoor.hostPorts
-        var features: [StoredFeature] = stored.frontDoor.acme.dnsProvider.isSet ? [.dnsProvider] : []
-        if ports != FrontDoor.ports { features.append(.doorPort) }
-        if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
         try stored.frontDoor.checkDashboard(in: tables)
         guard ports != tables.doorPorts, !tables.routedServices.isEmpty else { return stored }
         for service in tables.services.sorted {

@@ -36,7 +36,6 @@ enum MaintenanceRoute: SubjectRoute {
                         "stack \(name) has no host name, and only the front door can show a maintenance page: "
                             + "give a service `x-http`")
                 }
-                if let refusal = StoredFeature.refusal(of: [.maintenance], in: tables) { throw refusal }
                 var maintenance = tables.maintenance(ofStack: name) ?? StackMaintenance(since: api.cluster.now())
                 try maintenance.change(page: request.Page, allowed: request.Allow)
                 return maintenance

@@ -121,7 +121,6 @@ extension EngineAPI {
                 bytesPerSecond: rate, isForced: query.flag("force"), id: id, in: tables, now: cluster.now())
         }
         var tables = try await managerTables()
-        if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
         // A script may move a task's volumes one by one, of which the first takes the others along.
         let found = try VolumeReference(volume, in: tables)
         if case let home = try found.source(), home.status.state == .ready,

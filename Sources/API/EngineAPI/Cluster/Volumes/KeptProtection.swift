@@ -38,9 +38,7 @@ struct KeptProtection {
         for (index, mount) in spec.task.container.mounts.enumerated()
         where mount.volume?.labels[Self.backupLabel] == BackupPolicy.off {
             changeLabels(at: index) { $0.filter { !BackupPolicy.isLabel($0.key) } }
-            if StoredFeature.refusal(of: [.recoveryKit], in: tables) == nil {
-                spec.kitSkips.insert(mount.target.plainPath)
-            }
+            spec.kitSkips.insert(mount.target.plainPath)
         }
         guard isOfStack, warnings.isEmpty, spec.asksForProtection else { return }
         if isWhole {

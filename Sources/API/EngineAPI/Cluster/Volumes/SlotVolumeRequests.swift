@@ -44,7 +44,6 @@ extension EngineAPI {
         let id = HandoverID(value: cluster.freshID())
         var answer: Docker.VolumeChosen?
         try await write { tables in
-            if let refusal = StoredFeature.refusal(of: [.volumeIdentity], in: tables) { throw refusal }
             let (mount, source) = try UseRequest(query: query, tables: tables).subjects()
             let use = VolumeUse(mount, isForced: query.flag("force"), in: tables, now: cluster.now())
             let outcome = try use.choose(source, id: id)

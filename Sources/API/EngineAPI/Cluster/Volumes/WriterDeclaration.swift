@@ -11,7 +11,7 @@ struct WriterDeclaration {
     let givers: [String]
 
     init(_ exchange: Exchange) {
-        isReviewed = exchange.query.flag("writersReviewed") || exchange.specClient.precedesWriterDeclarations
+        isReviewed = exchange.query.flag("writersReviewed")
         givers = exchange.query.all("volumesFrom")
     }
 
@@ -34,12 +34,5 @@ struct WriterDeclaration {
             }
         }
         return warnings
-    }
-}
-
-extension SpecClient {
-    /// Whether this is a released swarmctl, whose deployments review the writers and cannot declare that.
-    fileprivate var precedesWriterDeclarations: Bool {
-        if case .swarmctl(let version) = self { version < EngineVersion(0, 6, 0) } else { false }
     }
 }

@@ -186,10 +186,8 @@ public actor VolumeTransfers {
             let (names, peer) = (state.order.transfer.volumes, state.order.peerName)
             let lack = state.copy?.dataTime.map { "what was written after \($0.rfc3339)" } ?? "the last writes"
             let outlook =
-                state.order.transfer.sender == nil
-                ? "It may take over all the same, because not all nodes run \(StoredFeature.volumeIdentity.since)"
-                : "The data stays on this node, and its tasks wait; \(Remedy.forceMove(names[0], peer)) "
-                    + "on a manager continues without these writes"
+                "The data stays on this node, and its tasks wait; \(Remedy.forceMove(names[0], peer)) "
+                + "on a manager continues without these writes"
             return "the standby copy of \(names.joined(separator: ", ")) on node \(peer) lacks \(lack) "
                 + "(\(state.fault.isEmpty ? "its refresh has not ended in time" : state.fault)). \(outlook)"
         }
