@@ -52,14 +52,9 @@ public struct ComposeLoader: Sendable {
     public var checkout: String?
     /// Whether relative binds are shipped even without `x-ship-files`.
     public var shipsFiles = false
-    /// False while a node is too old for `allow` and `forward_auth`: a proxy's settings that need them give no routes.
-    public var translatesGuards = true
     /// The stored variables that apply, and the names of the others.
     var stored: [String: String] = [:]
     var overridden: [String] = []
-    /// False while a node is too old for `compress`, `sticky` and `redirects`: editions and proxies' settings give none.
-    /// Editions then give no user namespace and no rule for the way out either.
-    public var addsRouteOptions = true
     /// The cluster's networks in which no rule for the way out can be enforced, so that editions give none.
     public var macvlanNetworks: Set<String> = []
     /// The absolute paths of the compose files. If there are any, the plan gets its ``StackPlan/kept``.

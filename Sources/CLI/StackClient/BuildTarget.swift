@@ -76,8 +76,8 @@ struct BuildTarget {
         guard let architecture = ready.map(\.architecture).min(by: { rank($0) < rank($1) }) else {
             let names = managers.map(\.hostname).sorted().joined(separator: " or ")
             throw CommandFailure(
-                "nothing was deployed: \(image) must be built on \(names), which is down or older than 0.6.0: start "
-                    + "or upgrade it, or promote another node of its architecture", status: .unreachable)
+                "nothing was deployed: \(image) must be built on \(names), which is down: start it, "
+                    + "or promote another node of its architecture", status: .unreachable)
         }
         func order(_ manager: Machine) -> (Int, Int, Int, String) {
             (manager.isOwn ? 0 : 1, manager.isLabelled ? 0 : 1, manager.isLeader ? 1 : 0, manager.hostname)
@@ -108,18 +108,15 @@ struct BuildTarget {
 }
 
 extension BuildTarget.Machine {
-    private static let takesBuildsSince = EngineVersion(0, 6, 0)
-
     /// Nil for a node that has never reported.
     init?(_ node: Docker.Node) {
         guard let description = node.Description, let architecture = description.Platform.Architecture else {
             return nil
         }
-        let isOlder = EngineVersion(description.Engine.EngineVersion).map { $0 < Self.takesBuildsSince } ?? false
         self.init(
             id: node.ID, hostname: description.Hostname, architecture: Platform.goName(ofArchitecture: architecture),
             isManager: node.ManagerStatus != nil && node.Spec.Role == "manager",
-            isReady: !isOlder && node.Status.State != "down" && node.ManagerStatus?.Reachability != "unreachable",
+            isReady: node.Status.State != "down" && node.ManagerStatus?.Reachability != "unreachable",
             isLabelled: node.Spec.Labels?[CommitJob.builderLabel] == "true",
             isLeader: node.ManagerStatus?.Leader == true)
     }

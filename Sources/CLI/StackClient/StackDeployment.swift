@@ -147,7 +147,7 @@ package struct StackDeployment: Sendable {
         let folders = try await PlacedFolders(plan, policy, muted)
         var shipped: StackPlan = folders.plan
         shipped.services = shipped.servicesWithoutShippedBinds
-        let survey = try await StackSurvey(shipped, policy, muted, adaptsEntrypoints: false)
+        let survey = try await StackSurvey(shipped, policy, muted)
         try Preflight(survey, muted).checkPruning()
         // The stack's policy refuses the deployment anyway, and hides from a deployer what it does not allow.
         guard survey.verdict?.findings.isEmpty ?? true else { return [] }
@@ -177,7 +177,7 @@ package struct StackDeployment: Sendable {
             var muted = engine
             muted.output = CommandOutput { _ in }
             let files = try await StagedFiles(packing: try await PlacedFolders(plan, policy, muted), muted)
-            let preflight = Preflight(try await StackSurvey(files.plan, policy, muted, adaptsEntrypoints: false), muted)
+            let preflight = Preflight(try await StackSurvey(files.plan, policy, muted), muted)
             try preflight.checkPolicy()
             try await preflight.checkRoutes()
         }

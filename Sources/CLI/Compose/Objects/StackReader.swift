@@ -81,9 +81,7 @@ struct StackReader {
         }
         try edition?.check(misspeltKeys: diagnostics.misspeltKeys)
         webDefaults.exempt = Set(Edition.exemptServices(in: root).map(\.key))
-        if edition?.rules.contains(.compressesResponses) == true, loader.addsRouteOptions,
-            let section = root["services"]
-        {
+        if edition?.rules.contains(.compressesResponses) == true, let section = root["services"] {
             webDefaults.compress(&services, writtenIn: section)
         }
         for login in try translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
@@ -97,12 +95,6 @@ struct StackReader {
         if edition?.rules.contains(.containsServices) == true, let section = root["services"] {
             for fault in diagnostics.droppedProtections { try miss(fault) }
             webDefaults.contain(&services, writtenIn: section, for: loader)
-            if !loader.addsRouteOptions {
-                diagnostics.warn(
-                    "the edition gives no user namespaces and leaves the metadata service open, because a node is older "
-                        + "than \(StoredFeature.userNamespace.since): upgrade it, and deploy again",
-                    at: section.keyPlace)
-            }
         }
         dropPrivilegedSteps(of: &services, root["services"])
         scheduleUpdates(of: &services, in: root)

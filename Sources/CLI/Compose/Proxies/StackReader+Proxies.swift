@@ -88,7 +88,6 @@ extension StackReader {
             guard let settings else { continue }
             // `resolveSidecars` reports an owner that is missing.
             let target = field.sidecarMode.flatMap { try? owner(namedBy: $0, services, section) } ?? index
-            var routes: [String: String] = [:]
             var candidate = Candidate(
                 index: target, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
                 entrypoints: settings.entrypoints,
@@ -99,21 +98,11 @@ extension StackReader {
             }
             do throws(Failure) {
                 candidate.translation = try settings.translate()
-                if !loader.addsRouteOptions {
-                    candidate.translation.dropOptions(
-                        because: "it needs version \(StoredFeature.routeOption.since) on all nodes")
-                }
                 do throws(Failure) { _ = try candidate.translation.labels(secret: secretName) } catch {
                     candidate.translation.dropOptions(because: error.message)
                 }
-                routes = try candidate.translation.labels(secret: secretName)
+                _ = try candidate.translation.labels(secret: secretName)
             } catch { candidate.refusal = error.message }
-            if !loader.translatesGuards, routes.keys.contains(where: HTTPRoute.isAccessLabel) {
-                candidate.refusal = "its middlewares need version \(StoredFeature.access.since) on all nodes"
-            }
-            if !loader.addsRouteOptions, routes.keys.contains(where: HTTPRoute.isOptionLabel) {
-                candidate.refusal = "its redirects need version \(StoredFeature.routeOption.since) on all nodes"
-            }
             if target != index, candidate.translation.routes.contains(where: { $0.route.settings[.port] == nil }) {
                 candidate.refusal = "it uses the network of \(services[target].key), and its settings name no port"
             }

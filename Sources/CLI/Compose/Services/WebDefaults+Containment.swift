@@ -23,7 +23,6 @@ extension WebDefaults {
                 task.container.userNamespace = .required
                 filled.append((path + ["userns_mode"], UserNamespace.required.rawValue))
             }
-            guard loader.addsRouteOptions else { continue }
             // The spec has no label for `host`. Invalid labels are refused where they are read.
             let labels: [String: String] = (try? written["labels"]?.labels()) ?? [:]
             if !isStated(written["userns_mode"]), labels[UserNamespace.label] == nil,

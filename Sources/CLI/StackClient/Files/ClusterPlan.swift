@@ -13,17 +13,7 @@ extension EngineClient {
         of files: [ComposeFile],
         read: nonisolated(nonsending) ((inout ComposeLoader) -> Void) async throws -> (StackPlan, ClearText)
     ) async throws -> (plan: StackPlan, hidden: [String]) {
-        nonisolated(nonsending) func load(
-            translatesGuards: Bool, addsRouteOptions: Bool = false, macvlans: Set<String> = []
-        ) async throws -> (
-            StackPlan, ClearText
-        ) {
-            try await read { loader in
-                (loader.translatesGuards, loader.addsRouteOptions) = (translatesGuards, addsRouteOptions)
-                loader.macvlanNetworks = macvlans
-            }
-        }
-        var (plan, clearText) = try await load(translatesGuards: true, addsRouteOptions: true)
+        var (plan, clearText) = try await read { _ in }
         let isContained = plan.services.map(\.spec.task.container).contains {
             $0.hasGuards || $0.userNamespace != .host
         }
@@ -32,39 +22,10 @@ extension EngineClient {
             let networks: [Docker.Network] = try await get(["networks"])
             let macvlans = Set(networks.filter { $0.Driver == "macvlan" }.map(\.Name)).intersection(external)
             if !macvlans.isEmpty {
-                (plan, clearText) = try await load(translatesGuards: true, addsRouteOptions: true, macvlans: macvlans)
+                (plan, clearText) = try await read { $0.macvlanNetworks = macvlans }
             }
-        }
-        if isContained
-            || plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isOptionLabel) }),
-            try await hasNode(before: StoredFeature.routeOption.since)
-        {
-            (plan, clearText) = try await load(translatesGuards: true)
-        }
-        // Older versions deployed such a stack without these routes. The managers would now refuse all of it.
-        if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isAccessLabel) }),
-            try await hasNode(before: StoredFeature.access.since)
-        {
-            (plan, clearText) = try await load(translatesGuards: false)
         }
         try await plan.markOptionalEgress(self)
-        // An older manager would store the label and ignore it.
-        let mapped = plan.services.indices.filter { plan.services[$0].spec.task.container.userNamespace != .host }
-        if !mapped.isEmpty, try await hasNode(before: StoredFeature.userNamespace.since) {
-            let reason = "version \(StoredFeature.userNamespace.since) is not on every node (`swarmctl node ls`)"
-            for index in mapped {
-                let (key, mode) = (plan.services[index].key, plan.services[index].spec.task.container.userNamespace)
-                if mode == .required {
-                    throw CommandFailure(UserNamespace.refusal(of: "service \(key)", reason).message)
-                }
-                plan.services[index].spec.task.container.userNamespace = .host
-                plan.warnings.append(
-                    ComposeWarning(
-                        "service \(key) runs without a user namespace: \(reason)",
-                        at: Place(file: files.first?.name ?? ""),
-                        cause: mode == .auto ? .setting : .hint))
-            }
-        }
         plan.warnings = plan.warnings.map { clearText.masked($0) }
         // A value that the compose files spell out, such as a service's name, is no secret.
         let texts = files.map { String(decoding: $0.bytes, as: UTF8.self) } + [plan.name]

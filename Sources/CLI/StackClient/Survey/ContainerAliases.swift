@@ -17,7 +17,6 @@ struct ContainerAliases {
     func admit(in plan: inout StackPlan, _ objects: StackObjects) async throws {
         guard plan.services.contains(where: { $0.containerName != nil }) else { return }
         var warnings: [String] = []
-        let hasOlderNode = try await mayHaveNode(before: EngineVersion(0, 6, 0))
         let containers = try await plainContainerNames(plan, objects)
         let removals = objects.removals(for: plan, policy)
         // The files have the present names of the services that they describe or prune.
@@ -26,7 +25,7 @@ struct ContainerAliases {
         drop(from: &plan, &warnings) { [plan] service, name, use in
             if objects.hasAlias(name, service, in: use.network) { return nil }
             if containers[use.network]?.contains(name.lowercased()) == true { return "a container has that name" }
-            return objects.obstacle(to: name, of: service, in: use, plan, among: others, hasOlderNode: hasOlderNode)
+            return objects.obstacle(to: name, of: service, in: use, plan, among: others)
         }
         // A refusal does not name its network. Those of other stacks have the stricter rules, so they go first.
         let external: [String] = plan.networks.compactMap { if case .external(let name, _) = $0 { name } else { nil } }
@@ -48,17 +47,7 @@ struct ContainerAliases {
         }
     }
 
-    /// Also true if a socket proxy hides the nodes.
-    private func mayHaveNode(before version: EngineVersion) async throws -> Bool {
-        do {
-            return try await engine.hasNode(before: version)
-        } catch let failure as CommandFailure where failure.isBlockedByProxy {
-            return true
-        }
-    }
-
-    /// The names, in lower case, of the containers in each attachable network of the plan. A manager before 0.6.0 names
-    /// only its own.
+    /// The names, in lower case, of the containers in each attachable network of the plan.
     private func plainContainerNames(_ plan: StackPlan, _ objects: StackObjects) async throws -> [String: [String]] {
         var names: [String: [String]] = [:]
         for network in objects.networks
@@ -96,7 +85,7 @@ struct ContainerAliases {
     ) async throws {
         for service in survey.plan.services {
             let name = service.lookupName ?? service.spec.labels[ServiceSpec.containerNameLabel]
-            guard try await needsName(name, service, objects, isDeployer: survey.isDeployer),
+            guard needsName(name, service, objects, isDeployer: survey.isDeployer),
                 case .keep(let existing, _) = try objects.step(for: service, policy),
                 // An update would start these. They get the alias with their next change.
                 !existing.isJob, !existing.isAsleep, !existing.isExhausted
@@ -116,16 +105,12 @@ struct ContainerAliases {
         }
     }
 
-    private func needsName(_ name: String?, _ service: ServicePlan, _ objects: StackObjects, isDeployer: Bool)
-        async throws -> Bool
-    {
+    private func needsName(_ name: String?, _ service: ServicePlan, _ objects: StackObjects, isDeployer: Bool) -> Bool {
         if objects.lacksContainerName(service) { return true }
         guard let present = objects.service(named: service.spec.name) else { return false }
         let known = present.Spec.Labels?[ServiceSpec.containerNameLabel]
         // Before 0.8.0, only an alias had the label. A deployer's write could confine the tasks, which replaces them.
-        guard known != name, known != nil || !isDeployer else { return false }
-        // Older managers would make the label's update the target of the next rollback.
-        return try await !mayHaveNode(before: EngineVersion(0, 8, 0))
+        return known != name && (known != nil || !isDeployer)
     }
 }
 
@@ -153,8 +138,7 @@ extension StackObjects {
 
     /// Why the service cannot get its `container_name` in the network; nil if it can.
     fileprivate func obstacle(
-        to name: String, of service: ServicePlan, in use: NetworkUse, _ plan: StackPlan, among others: [Docker.Service],
-        hasOlderNode: Bool
+        to name: String, of service: ServicePlan, in use: NetworkUse, _ plan: StackPlan, among others: [Docker.Service]
     ) -> String? {
         let isAdded = lacksContainerName(service, in: use)
         // A stack's tasks prefer its own names, so running ones would lose a service in any of their networks.
@@ -176,10 +160,9 @@ extension StackObjects {
             }
         }
         if let holder { return "the service \(holder.Spec.Name ?? holder.ID) has that name" }
-        guard isAdded else { return nil }
-        let advice = "; to have the name now, write it under the network's aliases"
-        if hasOlderNode { return "a manager before 0.6.0 would replace the service's tasks for it" + advice }
-        return name.contains(".") ? "running tasks may know that name from the internet" + advice : nil
+        guard isAdded, name.contains(".") else { return nil }
+        return "running tasks may know that name from the internet; "
+            + "to have the name now, write it under the network's aliases"
     }
 }
 

@@ -36,22 +36,6 @@ struct Preflight {
 
     /// Asks the managers whether they would refuse a part of the plan.
     func checkAcceptance() async throws {
-        // An older manager would run a sidecar without any network.
-        if let sidecar = plan.services.first(where: { $0.spec.task.container.labels[Sidecar.ownerLabel] != nil }),
-            try await engine.hasNode(before: StoredFeature.sidecar.since)
-        {
-            throw CommandFailure(
-                "nothing was deployed: the network_mode of \(sidecar.key) needs version \(StoredFeature.sidecar.since) "
-                    + "on every node: `swarmctl node ls` shows which to upgrade")
-        }
-        // It would also store the labels of guards, which nothing enforces.
-        if let guarded = plan.services.first(where: \.spec.task.container.hasGuards),
-            try await engine.hasNode(before: StoredFeature.trafficGuard.since)
-        {
-            throw CommandFailure(
-                "nothing was deployed: the x-egress or x-allow of \(guarded.key) needs version "
-                    + "\(StoredFeature.trafficGuard.since) on every node: `swarmctl node ls` shows which to upgrade")
-        }
         var planner = try StackPlanner(plan, survey.policy, objects.expecting(plan))
         // A static address is no obstacle where the deployment would go on without it.
         for service in plan.services { planner.dropAddresses(of: service.spec.name) }

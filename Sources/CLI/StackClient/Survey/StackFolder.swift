@@ -39,16 +39,10 @@ struct StackFolder {
         let moves = ownServices.labelled.contains { $0.namingFolder != folder }
         guard moves || ownServices.contains(where: changesOptOut) else { return }
         try await recorder.takeTurn(wait)
-        // Older managers would make the label's update the target of the next rollback.
-        let versions = try await engine.get(["nodes"], as: [Docker.Node].self).filter { $0.ManagerStatus != nil }
-            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }
-        let isOld = versions.contains { $0 < EngineVersion(0, 5, 0) }
-        let knowsOptOut = versions.allSatisfy { $0 >= EngineVersion(0, 9, 0) }
         // An update would resume a paused one, and restart tasks that have used up their attempts.
         for service in try await engine.services(ofStack: plan.name) where !service.isPaused && !service.isExhausted {
-            let takesFolder =
-                service.namingFolder != folder && service.takesLabel && !(isOld && service.namingFolder == nil)
-            let takesOptOut = knowsOptOut && changesOptOut(service)
+            let takesFolder = service.namingFolder != folder && service.takesLabel
+            let takesOptOut = changesOptOut(service)
             guard takesFolder || takesOptOut else { continue }
             // The wait still has to notice a rollback, or another command's change.
             guard requested[service.ID]?.standing(of: service) ?? .requested == .requested else { continue }

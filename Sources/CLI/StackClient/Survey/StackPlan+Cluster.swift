@@ -3,7 +3,7 @@ import Compose
 import DockerSchema
 import SwarmClient
 
-/// Adapts a plan to the cluster's versions and deployed services, and refuses what the cluster cannot apply.
+/// Adapts a plan to the cluster's deployed services, and refuses what the cluster cannot apply.
 extension StackPlan {
     /// - Throws: ``CommandFailure`` for an unsupported log option, unless the service already has it.
     func checkLogDrivers(_ objects: StackObjects) throws {
@@ -51,22 +51,11 @@ extension StackPlan {
         for index in lacking { services[index].appliesUserNamespace = known.contains(services[index].spec.name) }
     }
 
-    /// Finds the services whose `pre_start` may be as old as their tasks, and leaves it out while a node cannot run it.
+    /// Finds the services whose `pre_start` may be as old as their tasks.
     mutating func deferStartSteps(_ objects: StackObjects, _ engine: EngineClient) async throws {
         let lacking = services.indices.filter { index in
             let present = objects.service(named: services[index].spec.name)?.Spec.TaskTemplate?.ContainerSpec
             return !services[index].spec.task.container.startSteps.isEmpty && present?.PreStart == nil
-        }
-        if lacking.isEmpty { return }
-        let since = StoredFeature.startStep.since
-        if try await engine.hasNode(before: since) {
-            for index in lacking {
-                (services[index].spec.task.container.startSteps, services[index].appliesStartSteps) = ([], false)
-                engine.output.warning(
-                    "pre_start of service \(services[index].spec.name) is ignored until all nodes run \(since): "
-                        + "upgrade them, or write x-pre-deploy")
-            }
-            return
         }
         let deployed = lacking.filter { objects.service(named: services[$0].spec.name) != nil }
         if deployed.isEmpty { return }
@@ -78,44 +67,9 @@ extension StackPlan {
     func idleProfiles(_ engine: EngineClient) async throws -> Set<String> {
         let profiles = Set(services.map(\.spec.task.container.host.appArmorProfile)).subtracting([""])
         guard !profiles.isEmpty else { return [] }
-        if try await engine.hasNode(before: StoredFeature.access.since) { return profiles }
         let protections = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.shownProtections
         return protections.usesAppArmor ? [] : [HostSettings.noAppArmorProfile]
     }
-
-    /// Adapts `entrypoint: ""` for daemons before 0.3.0, whose containers would not start without an entrypoint.
-    mutating func adaptEntrypoints(_ engine: EngineClient) async throws {
-        guard services.contains(where: \.hasNoEntrypoint) else { return }
-        let daemon = try await engine.get(["version"], as: Docker.VersionInfo.self).Version
-        guard let version = EngineVersion(daemon), version < EngineVersion(0, 3, 0) else { return }
-        for name in fillEntrypoints() {
-            engine.output.warning(
-                "service \(name) keeps its image's entrypoint, because the daemon is of version \(version)")
-        }
-    }
-
-    /// Replaces each empty entrypoint with the service's command.
-    ///
-    /// - Returns: services without a command, which run the image's entrypoint.
-    mutating func fillEntrypoints() -> [String] {
-        var unfilled: [String] = []
-        for index in services.indices where services[index].hasNoEntrypoint {
-            let words = services[index].spec.task.container.arguments
-            services[index].spec.task.container.command = words
-            services[index].spec.task.container.arguments = []
-            if words.isEmpty { unfilled.append(services[index].spec.name) }
-            // The job's command would otherwise be appended to the service's.
-            if let hook = services[index].preDeploy, hook.entrypoint.isEmpty, hook.image == nil {
-                services[index].preDeploy?.entrypoint = hook.command
-                services[index].preDeploy?.command = []
-            }
-        }
-        return unfilled
-    }
-}
-
-extension ServicePlan {
-    fileprivate var hasNoEntrypoint: Bool { spec.task.container.command == [""] }
 }
 
 extension Docker.TaskSpec {

@@ -25,8 +25,7 @@ struct StackSurvey {
     /// - Parameter bystanders: see ``DeploymentScope/bystanders``.
     /// - Throws: ``CommandFailure`` if the plan does not fit the cluster's objects.
     init(
-        _ files: StackPlan, _ policy: DeploymentPolicy, _ engine: EngineClient, ignoring bystanders: Set<String> = [],
-        adaptsEntrypoints: Bool = true
+        _ files: StackPlan, _ policy: DeploymentPolicy, _ engine: EngineClient, ignoring bystanders: Set<String> = []
     ) async throws {
         var (plan, objects) = (files, StackObjects())
         async let services = engine.get(["services"], as: [Docker.Service].self)
@@ -57,7 +56,6 @@ struct StackSurvey {
         }
         try plan.checkLogDrivers(objects)
         try await plan.checkVolumes(objects, engine)
-        if adaptsEntrypoints { try await plan.adaptEntrypoints(engine) }
         origin = try await origins.first?.origin ?? StackOrigin()
         if plan.kept != nil { plan.origin = origin.after(plan, by: policy.way) }
         (self.plan, self.policy, self.objects, self.verdict) = (plan, policy, objects, verdict)

@@ -1,5 +1,5 @@
 package import AsyncHTTPClient
-package import ClusterModel
+import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import Glibc
@@ -342,11 +342,6 @@ extension EngineClient {
     package func nodeNames() async throws -> [String: String] {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
         return Dictionary(nodes.map { ($0.ID, $0.Description?.Hostname ?? $0.ID) }) { first, _ in first }
-    }
-
-    package func hasNode(before version: EngineVersion) async throws -> Bool {
-        try await get(["nodes"], as: [Docker.Node].self)
-            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }.contains { $0 < version }
     }
 
     /// IDs of services with anonymous volumes on some node.

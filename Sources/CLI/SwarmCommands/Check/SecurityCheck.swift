@@ -15,7 +15,7 @@ struct SecurityCheck: ClusterCommand {
 
     func run(_ engine: EngineClient) async throws {
         // Only administrators may list users. Other callers would get an incomplete report.
-        let users: [AccessJSON.User] = try await UserCommand.asking { try await engine.get(["users"]) }
+        let users: [AccessJSON.User] = try await engine.get(["users"])
         let cluster: Docker.Swarm = try await engine.get(["swarm"])
         let services: [Docker.Service] = try await engine.get(["services"])
         let advice = try await engine.problems()?.Advice

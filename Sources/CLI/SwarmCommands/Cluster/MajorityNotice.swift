@@ -23,18 +23,14 @@ enum MajorityNotice {
                 ["tasks"], try EngineClient.filters([("node", node.ID)]), as: [Docker.Task].self)
         }
         let services = try await engine.get(["services"], [("status", "true")], as: [Docker.Service].self)
-        let hasOlderManager = nodes.filter { $0.ManagerStatus != nil }
-            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }
-            .contains { $0 < EngineVersion(0, 6, 0) }
-        return lines(tasks, services, draining: chosen, hasBudgets: !hasOlderManager)
+        return lines(tasks, services, draining: chosen)
     }
 
     /// - Parameters:
     ///   - tasks: the tasks on all nodes that are or will be drained.
     ///   - nodes: the IDs of the nodes that this command drains.
-    ///   - hasBudgets: whether every manager delays drains.
     static func lines(
-        _ tasks: [Docker.Task], _ services: [Docker.Service], draining nodes: Set<String>, hasBudgets: Bool
+        _ tasks: [Docker.Task], _ services: [Docker.Service], draining nodes: Set<String>
     ) -> [String] {
         let ready = tasks.filter { $0.Status.State == "running" && $0.Status.ContainerStatus?.Ready != false }
         let byService = Dictionary(grouping: ready, by: \.ServiceID)
@@ -54,7 +50,7 @@ enum MajorityNotice {
             // ``DrainNotice`` names a service whose tasks are all on one node.
             let isOnOneNode = leaving.count >= wanted && Set(leaving.map(\.NodeID)).count == 1
             if isOnOneNode, service.writesOnlyToBinds { continue }
-            if hasBudgets, let budget = service.disruptionBudget, away > budget {
+            if let budget = service.disruptionBudget, away > budget {
                 delayed.append("\(name) (\(budget) of \(wanted))")
                 continue
             }

@@ -19,13 +19,6 @@ struct UserCommand: AsyncParsableCommand {
             UserRemove.self,
         ])
 
-    /// Replaces the 404 of a daemon that has no such routes.
-    static func asking<Value>(_ request: () async throws -> Value) async throws -> Value {
-        do { return try await request() } catch let failure as CommandFailure where failure.isUnknownRoute {
-            throw CommandFailure("this daemon has no users: upgrade it to 0.5.0 or later")
-        }
-    }
-
     /// Sends a change, and prints the link, the invitation or else the user's name.
     fileprivate static func send(
         _ change: AccessJSON.UserChange, _ verb: String, _ name: String, _ engine: EngineClient, isQuiet: Bool = false
@@ -89,14 +82,7 @@ extension EngineClient {
         -> AccessJSON.UserAnswer
     {
         guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
-        if change.LinkForSeconds != nil || change.RemoveLogin != nil,
-            let version = EngineVersion(try await get(["info"], as: Docker.Info.self).ServerVersion),
-            version < StoredFeature.personalLogin.since
-        {
-            throw CommandFailure(
-                "users have no passwords in \(version): upgrade to \(StoredFeature.personalLogin.since) or later")
-        }
-        return try await UserCommand.asking { try await post(["users", name, verb], [], change) }
+        return try await post(["users", name, verb], [], change)
     }
 }
 
@@ -260,7 +246,7 @@ struct UserList: EngineCommand {
     @OptionGroup var output: OutputOptions
 
     func run(_ engine: EngineClient) async throws {
-        let users: [AccessJSON.User] = try await UserCommand.asking { try await engine.get(["users"]) }
+        let users: [AccessJSON.User] = try await engine.get(["users"])
         let now = Clock.wallTime
         let columns = [("NAME", "Name"), ("ROLE", "Role"), ("KEYS", "Keys"), ("EXPIRES", "Expires")]
         try Listing(columns: columns, rows: users.map { UserList.row($0, now: now) }, key: "Name").print(output)
@@ -292,7 +278,7 @@ struct UserInspect: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
 
     func run(_ engine: EngineClient) async throws {
-        try await UserCommand.asking { try await Inspection.show("users", users, format: format, engine) }
+        try await Inspection.show("users", users, format: format, engine)
     }
 }
 
@@ -312,7 +298,7 @@ struct UserTicket: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let path = (name.map { ["users", $0] } ?? ["whoami"]) + ["ticket"]
-        Console.line(try await UserCommand.asking { try await engine.post(path, as: AccessJSON.Ticket.self) }.Ticket)
+        Console.line(try await engine.post(path, as: AccessJSON.Ticket.self).Ticket)
     }
 }
 
@@ -329,7 +315,7 @@ struct UserRemove: EngineCommand {
     @Argument(help: "Names of users") var users: [String]
 
     func run(_ engine: EngineClient) async throws {
-        try await UserCommand.asking { try await engine.remove("users", users) }
+        try await engine.remove("users", users)
     }
 }
 
@@ -342,7 +328,7 @@ struct WhoAmICommand: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
 
     func run(_ engine: EngineClient) async throws {
-        let identity: AccessJSON.Identity = try await UserCommand.asking { try await engine.get(["whoami"]) }
+        let identity: AccessJSON.Identity = try await engine.get(["whoami"])
         if let format { return try Inspection.print([try JSONValue(encoding: identity)], format: format) }
         let role = UserCommand.role(isAdministrator: identity.Admin, deploy: identity.Deploy, view: identity.View)
         Console.row("\(identity.Name): \(role)" + (identity.ExpiresAt.map { " (until \($0))" } ?? ""))

@@ -75,12 +75,8 @@ import Testing
         #expect(containment(try load(printed.joined(separator: "\n"))) == expected)
     }
 
-    @Test func containmentNeedsTheEditionAndNewNodes() throws {
+    @Test func containmentNeedsTheEdition() throws {
         #expect(containment(try load(webFile(""))) == "host 0 any")
-        var reader = loader(stack: "app", environment: [:], files: [:])
-        reader.addsRouteOptions = false
-        let plan = try reader.load(composeFiles([line + webFile("")]))
-        #expect(containment(plan) == "host 4096 any" && plan.warnings.map(\.cause) == [.setting])
     }
 
     @Test(arguments: [

@@ -39,15 +39,6 @@ import Testing
 
     // MARK: Traefik
 
-    @Test func aGuardedServiceIsNotPublishedWhileANodeIsTooOld() throws {
-        let web = Self.routed(["routers.a.middlewares=m", "middlewares.m.ipallowlist.sourcerange=10.0.0.0/8"])
-        let files = composeFiles(["x-http: traefik\nservices:\n  web: \(web)\n"])
-        var mixed = loader()
-        #expect(try routes(mixed.load(files)).count == 1)
-        mixed.translatesGuards = false
-        try expectRefusal(mixed.load(files), "need version 0.5.0 on all nodes")
-    }
-
     @Test func prefixesHeadersAndProtocolsAreTranslated() throws {
         let headers = [
             "customRequestHeaders.X-User=", "customResponseHeaders.X-A=b", "frameDeny=true", "browserXssFilter=false",

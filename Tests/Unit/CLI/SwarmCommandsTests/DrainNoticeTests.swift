@@ -66,11 +66,9 @@ import Testing
                     return placed
                 }
             }
-        let lines = MajorityNotice.lines(tasks, services, draining: ["n3"], hasBudgets: true)
+        let lines = MajorityNotice.lines(tasks, services, draining: ["n3"])
         #expect(lines.count == 2 && lines[0].hasPrefix("delayed") && lines[0].contains(": etcd (1 of 3). "))
         #expect(lines.last?.contains("serve: trio (2 of 3), weak (2 of 3) (drain") == true)
-        let older = MajorityNotice.lines(tasks, services, draining: ["n3"], hasBudgets: false)
-        #expect(older.count == 1 && older[0].contains("serve: etcd (2 of 3), trio"))
     }
 
     @Test func `A service that takes its volumes along is reported as moving, and as nothing else`() throws {
