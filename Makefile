@@ -191,6 +191,7 @@ install: $(if $(wildcard $(RELEASE)/swarmd),,check-swift) deps ## Install progra
 	@# Swift may not be in the PATH of root: `make build && sudo make install`.
 	@if command -v swift >/dev/null || [ ! -x $(RELEASE)/swarmd ]; then $(MAKE) --no-print-directory build; else \
 	    echo "swift is not in PATH, so these are the programs of $$(date -r $(RELEASE)/swarmd '+%F %R'). After a change, run make build first."; fi
+	@deploy/activate.sh check "$(DESTDIR)" "$(PREFIX)" $(RELEASE)
 	@deploy/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
 	@deploy/activate.sh install "$(DESTDIR)" "$(PREFIX)"
 

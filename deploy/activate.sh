@@ -1,6 +1,7 @@
 #!/bin/bash
 # activate.sh install|uninstall|forget ROOT PREFIX: updates this machine's systemd after `make install` (install),
 # before the files are removed (uninstall), or after that (forget).
+# activate.sh check ROOT PREFIX PROGRAMS: fails if the cluster's versions forbid installing these programs.
 # Does nothing if ROOT is set (another machine or a package), if not run as root, or without systemd.
 set -eu
 cd "$(dirname "$0")/.."
@@ -10,6 +11,7 @@ program=$3/bin/swarmd
 units=(deploy/systemd/*.service)
 units=("${units[@]##*/}")
 case $1 in
+check) check_version_step "$("$4/swarmctl" --version | sed 's/.* //')" ;;
 install)
     systemd-sysusers swarmd.conf
     "$3/lib/swarm/sshd-setup" on || true

@@ -91,3 +91,54 @@ raise_limits() {
         [ "$(cat "$file")" -ge "${limit#*:}" ] || echo "${limit#*:}" >"$file" || true
     done
 }
+
+# The oldest version that works in one cluster with these programs, as EngineVersion.lastRelease.
+last_release=0.9.0
+daemon_timeout_seconds=20
+
+# is_before VERSION OTHER
+is_before() { ! printf '%s\n' "$2" "$1" | sort -CV; }
+
+# ask_daemon WORD...: runs the installed swarmctl against this machine's daemon, whatever root's context is.
+ask_daemon() {
+    socket=$(sed -n 's/^SWARM_HOST=//p' /etc/swarm/swarmd.conf 2>/dev/null | tail -n 1 | tr -d "\"'")
+    timeout $daemon_timeout_seconds swarmctl "$@" --host "${socket:-unix:///run/swarm/swarm.sock}" 2>/dev/null
+}
+
+# Containers outlive the daemon, so this looks for their supervisors.
+has_containers() { grep -qsaP '^container-init\x00monitor\x00' /proc/[0-9]*/cmdline; }
+
+# check_version_step VERSION: fails, and names the ways on, if VERSION would start in a running cluster of several
+# nodes that has one before the last release. A worker knows only its own version.
+check_version_step() (
+    command -v swarmctl >/dev/null || exit 0
+    if info=$(ask_daemon info --format '{{.ServerVersion}} {{.Swarm.LocalNodeState}}'); then
+        own=${info% *}
+        [ "${info#* }" != inactive ] || exit 0
+    else
+        has_containers || exit 0
+        # 0.1.0 has no --version.
+        own=$(swarmctl --version 2>/dev/null || echo 0.1.0)
+        own=${own##* }
+    fi
+    is_before "$own" "$1" || exit 0
+    if nodes=$(ask_daemon node ls --format '{{.Hostname}} {{.EngineVersion}}'); then
+        [ "$(echo "$nodes" | wc -l)" -gt 1 ] || exit 0
+    else
+        nodes=
+    fi
+    behind=$(echo "${nodes:-$(uname -n) $own}" | while read -r name number; do
+        if [ -n "$number" ] && is_before "$number" $last_release; then printf ', %s runs %s' "$name" "$number"; fi
+    done)
+    [ -n "$behind" ] || exit 0
+    cat >&2 <<END
+swarmd $1 was not installed: it works only with nodes of $last_release or later, and${behind#,}. Choose one way:
+  - Upgrade all nodes to $last_release first. Containers keep running. \`swarmctl node rm\` removes a node that is gone.
+  - Make a backup, and run \`systemctl stop swarm-containers\` on all nodes. Then install $1, which starts the node:
+    first on the nodes with data, then on the others.
+END
+    if [ -z "$info" ] || [ "${info#* }" = locked ]; then
+        echo "If this is the only node, start or unlock swarmd, so that it can say so, and install again." >&2
+    fi
+    exit 1
+)

@@ -146,6 +146,7 @@ main() {
     exec 9>>$lock
     flock -n 9 || fail "$(cat $lock) is changing this machine: try again when it has ended"
     echo install.sh >$lock
+    check_version_step "$version"
     # An upgrade keeps the kind of the installation.
     unit=$(unit_file)
     if [ -z "$unit" ]; then

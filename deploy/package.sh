@@ -71,8 +71,9 @@ rm -r "$root/etc/swarm"
 mv "$root/usr/lib/sysctl.d/00-swarmd.conf" "$root/usr/share/swarmd/sysctl.conf"
 rmdir "$root/usr/lib/sysctl.d"
 mkdir "$root/DEBIAN"
-for script in postinst postrm prerm; do
-    sed -e '/^\. deploy\/common.sh$/{r deploy/common.sh' -e 'd}' "deploy/debian/$script" >"$root/DEBIAN/$script"
+for script in preinst postinst postrm prerm; do
+    sed -e "s|@VERSION@|$version|" -e '/^\. deploy\/common.sh$/{r deploy/common.sh' -e 'd}' \
+        "deploy/debian/$script" >"$root/DEBIAN/$script"
     chmod 755 "$root/DEBIAN/$script"
 done
 (cd "$root" && find etc -type f | sort | sed 's|^|/|') >"$root/DEBIAN/conffiles"

@@ -60,6 +60,7 @@ package struct ClusterUpgrade {
                 "all nodes run a later version than \(versions[0]), which may be unable to read their data. Nothing was "
                     + "changed. To go back, " + UpgradePlan.restoring("BACKUP", keyFile: "KEY"))
         }
+        if let obstacle = UpgradePlan.obstacle(toRolling: versions[0], among: nodes) { throw CommandFailure(obstacle) }
         for (id, machine) in zip(ids, machines) {
             guard let staged = machine.staged, !machine.facts.isHalfInstalled, machine.swarm != nil,
                 try await machine.outcome(of: MachineScripts.runsStaged(staged.kind, in: staged.folder)).status == 0

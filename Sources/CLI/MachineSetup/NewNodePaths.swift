@@ -45,7 +45,7 @@ package struct NewNodePaths: Sendable {
         if let nodes = names(.silent) {
             add(
                 .warning, "containers on this node cannot reach those on \(nodes): no answer on port \(port)",
-                "Across NAT, both nodes need version 0.6.0. Unless the other node is down")
+                "Unless the other node is down")
         }
         if let nodes = names(.untested), paths.filter({ $0.kind != .untested }).count < NewNodePaths.probedPeers {
             add(success == nil ? .warning : .note, "no answer yet from \(nodes) on port \(port)", "If that lasts")

@@ -57,6 +57,24 @@ package enum UpgradePlan {
         return others.allSatisfy { EngineVersion($0).map { $0 > wanted } ?? false }
     }
 
+    /// Why the nodes cannot get this version one at a time. A single node can, from any version.
+    ///
+    /// - Parameter nodes: all of the cluster, since one that is down or skipped may run containers too.
+    static func obstacle(toRolling version: String, among nodes: [UpgradeNode]) -> String? {
+        let floor = EngineVersion.lastRelease
+        guard nodes.count > 1, let wanted = EngineVersion(version), wanted > floor else { return nil }
+        let behind = nodes.filter { EngineVersion($0.version).map { $0 < floor } ?? false }
+        guard !behind.isEmpty else { return nil }
+        let names = behind.map { "\($0.name) runs \($0.version)" }.sorted().joined(separator: ", ")
+        return """
+            \(version) works only with nodes of \(floor) or later, and \(names). Nothing was changed. Choose one way:
+              - Run this command with the package of \(floor) first. Containers keep running. `swarmctl node rm` removes a \
+            node that is gone.
+              - Make a backup, and run `systemctl stop swarm-containers` on all nodes. Then install \(version) by hand, which \
+            starts the node: first on the nodes with data, then on the others.
+            """
+    }
+
     /// Whether no node runs an earlier version once this last one is upgraded. A skipped node may be upgraded already.
     static func endsTheWayBack(_ last: UpgradeNode, to version: String, skipped: [UpgradeNode]) -> Bool {
         guard let wanted = EngineVersion(version) else { return true }

@@ -14,13 +14,16 @@ struct UpgradeCommand: NodeVisitingCommand {
             Makes a backup, then upgrades the workers, the managers, and the leader last. Containers keep running. It stops \
             at the first node that does not return. Repeating the command continues with the nodes that are left.
 
+            A cluster of several nodes goes from one release to the next, and skips none. After the last node, only the \
+            backup leads back.
+
             It logs in as `init` and `node add` did. For other nodes it uses their address, with the user of the context; \
             --machine names another login.
 
             EXAMPLES
-              swarmctl upgrade --dry-run swarmd_0.5.0_amd64.deb
-              swarmctl upgrade swarmd_0.5.0_amd64.deb
-              swarmctl upgrade --machine n4=admin@192.0.2.14 swarmd_0.5.0_amd64.deb
+              swarmctl upgrade --dry-run swarmd_0.10.0_amd64.deb
+              swarmctl upgrade swarmd_0.10.0_amd64.deb
+              swarmctl upgrade --machine n4=admin@192.0.2.14 swarmd_0.10.0_amd64.deb
             """)
     static let action = (noun: "upgrade", command: "upgrade")
 

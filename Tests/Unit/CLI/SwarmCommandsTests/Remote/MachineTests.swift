@@ -1,3 +1,4 @@
+import ClusterModel
 import Testing
 
 @testable import MachineSetup
@@ -95,6 +96,21 @@ struct MachineTests {
         #expect(UpgradePlan.endsTheWayBack(manager("a"), to: "0.5.0", skipped: [new]))
         #expect(!UpgradePlan.endsTheWayBack(manager("a"), to: "0.5.0", skipped: [new, manager("b")]))
         #expect(!UpgradePlan.endsTheWayBack(new, to: "0.4.0", skipped: []))
+    }
+
+    @Test func severalNodesSkipNoRelease() throws {
+        let last = EngineVersion.lastRelease.description
+        let next = EngineVersion.current.description
+        let recent = UpgradeNode(id: "r", name: "r", version: last)
+        let lost = manager("a", trouble: "down")
+        let obstacle = try #require(UpgradePlan.obstacle(toRolling: next, among: [recent, lost]))
+        #expect(obstacle.contains("or later, and a runs 0.4.0. Nothing was changed"))
+        #expect(obstacle.contains("the package of \(last) first"))
+        #expect(obstacle.contains("systemctl stop swarm-containers"))
+        #expect(UpgradePlan.obstacle(toRolling: last, among: [recent, lost]) == nil)
+        #expect(UpgradePlan.obstacle(toRolling: next, among: [manager("a")]) == nil)
+        let upgraded = UpgradeNode(id: "u", name: "u", version: next)
+        #expect(UpgradePlan.obstacle(toRolling: next, among: [recent, upgraded]) == nil)
     }
 
     @Test func aTunnelsAddressIsNotAdvertised() {
