@@ -13,7 +13,7 @@ public struct Shared<Value: Sendable>: Sendable {
     /// The result of writing the value's fields.
     @usableFromInline struct Encoding: Sendable {
         @usableFromInline let bytes: [UInt8]
-        @usableFromInline let marks: MessageMarks
+        @usableFromInline let hasNewFields: Bool
     }
 
     @usableFromInline var box: Box

@@ -12,21 +12,18 @@ public struct Registration: StructMessage {
     public var lineage: UInt64?
     /// The largest packet that reaches other nodes unfragmented, in bytes; 0 if unknown.
     public var underlayMTU: UInt32
-    /// Whether the agent acknowledges assignments that ask for it (``AssignmentMessage/wantsAnswer``).
-    public var answers: Bool
     /// The shared assignments that the agent has from earlier sessions.
     public var held: [ViewDigest]
 
     public init(
         machine: NodeDescription, mark: [UInt8], earlierMarks: [[UInt8]] = [], lineage: UInt64? = nil,
-        underlayMTU: UInt32 = 0, answers: Bool = false, held: [ViewDigest] = []
+        underlayMTU: UInt32 = 0, held: [ViewDigest] = []
     ) {
         self.machine = machine
         self.mark = mark
         self.earlierMarks = earlierMarks
         self.lineage = lineage
         self.underlayMTU = underlayMTU
-        self.answers = answers
         self.held = held
     }
 
@@ -38,6 +35,8 @@ public struct Registration: StructMessage {
         try coder.list(3, "earlier_marks", &earlierMarks)
         try coder.fixed(4, "lineage", &lineage)
         try coder.field(5, "underlay_mtu", &underlayMTU)
+        // For 0.9.0: its leader asks an agent for acknowledgements only with this field.
+        var answers = true
         try coder.field(6, "answers", &answers)
         try coder.list(7, "held", &held)
     }
@@ -126,8 +125,7 @@ public indirect enum AgentMessage: ChoiceMessage {
     /// Acknowledges assignments: the node's DNS names, virtual IPs and published ports reflect all messages up to
     /// `sequence`.
     case answer(sequence: UInt64)
-    /// The machine is shutting down: the node is marked down at once, and its tasks stop. An older manager closes the
-    /// session instead, and marks the node down after missed heartbeats.
+    /// The machine is shutting down: the node is marked down at once, and its tasks stop.
     case farewell
 
     public func writeCase(to coder: inout MessageCoder) {

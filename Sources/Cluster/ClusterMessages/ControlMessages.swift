@@ -8,8 +8,7 @@ public struct LeaveRequest: StructMessage {
     /// ``Registration/mark``.
     public var mark: [UInt8]
     public var earlierMarks: [[UInt8]]
-    /// Asks to also remove the node from the node list, because it was admitted but failed to join. Older managers keep
-    /// it listed as down.
+    /// Asks to also remove the node from the node list, because it was admitted but failed to join.
     public var takesBack: Bool
 
     public init(mark: [UInt8], earlierMarks: [[UInt8]], takesBack: Bool = false) {
@@ -62,7 +61,7 @@ public struct ImageLocation: StructMessage {
     public struct Holder: StructMessage {
         public var node: NodeID
         public var address: String
-        /// For messages. Older managers leave it empty.
+        /// For messages.
         public var hostname: String
         /// See ``NodeContact/privateAddress``.
         public var privateAddress: String
@@ -89,7 +88,7 @@ public struct ImageLocation: StructMessage {
     /// Whether the repository was pushed to the cluster, so the image may not exist in any registry.
     public var isOfCluster: Bool
     public var holders: [Holder]
-    /// The caller's services that have already run the image. Managers before 0.6.0 leave it empty.
+    /// The caller's services that have already run the image.
     public var services: [ServiceID] = []
 
     public init(digest: String, isOfCluster: Bool, holders: [Holder]) {

@@ -11,11 +11,10 @@ public struct LogsRequest: StructMessage {
     public var tail: UInt64?
     public var since: Timestamp?
     public var until: Timestamp?
-    /// Send only the lines that contain this text. Nodes older than 0.3.0 ignore it.
+    /// Send only the lines that contain this text.
     public var grep: String?
-    /// Number of last matches of each task; nil: all. Not ``tail``, which an older node would apply to all lines.
+    /// Number of last matches of each task; nil: all.
     public var lastMatches: UInt64?
-    /// Nodes older than 0.7.0 ignore it.
     public var kept: KeptLogSelection?
 
     public init(
@@ -61,7 +60,7 @@ public struct LogFrame: StructMessage {
     public var stream: LogStreamNumber
     public var timestamp: Timestamp
     public var data: [UInt8]
-    /// The node wrote the line, about missing output. Managers older than 0.6.0 show it as the task's.
+    /// The node wrote the line, about missing output.
     public var isNotice = false
     /// The notice is about lines that the log had, so the client's request fails at its end.
     public var isLoss = false

@@ -205,7 +205,7 @@ public struct SnapshotDecoder: Sendable {
     private mutating func on(_ record: SnapshotRecord, appendingTo elements: inout [Element]) throws(MessageError) {
         switch (phase, record) {
         case (.header, .header(let header)):
-            try checkVersion(header.formatVersion, newest: MessageLimits.snapshotFormatVersion, what: "snapshot")
+            try checkVersion(header.formatVersion, newest: UInt32(StateFormat.current), what: "snapshot")
             phase = .objects
             elements.append(.header(header))
         case (.objects, .objects(let objects)):

@@ -5,19 +5,12 @@ extension Transaction {
     /// Encodes a log entry: the format version, then the message. Equal transactions give equal bytes, regardless of
     /// dictionary insertion order. Durations keep nanosecond precision.
     ///
-    /// - Parameter format: the format of the state, if known. Programs too old for that format never have to read this
-    ///   entry.
-    public func encoded(for format: UInt8 = 1) -> [UInt8] {
-        let context = TransactionContext(
-            sharesSpecs: format >= MessageLimits.sharedSpecFormatVersion && hasTasks)
+    /// - Parameter format: the format of the state. The entry has the current one if it has a new field, so that an
+    ///   older manager rejects it as a whole.
+    public func encoded(for format: UInt8 = StateFormat.lastRelease) -> [UInt8] {
+        let context = TransactionContext(sharesSpecs: hasTasks)
         var bytes = serialized(after: [0], context: context)
-        // Use the oldest format that can express the transaction. A manager that ignored part of it would diverge.
-        let isCounted = earlierAttempt != nil || countsAsRemoval && !predatesRemovalCount
-        let least =
-            context.sharesSpecs
-            ? MessageLimits.sharedSpecFormatVersion
-            : isCounted ? MessageLimits.countedTransactionFormatVersion : MessageLimits.plainTransactionFormatVersion
-        bytes[0] = context.features.map(\.format).reduce(least, max)
+        bytes[0] = context.hasNewFields ? StateFormat.current : max(format, raisesFormatTo)
         return bytes
     }
 
@@ -36,9 +29,9 @@ extension Transaction {
     }
 
     private init(encoded bytes: [UInt8], decode: () throws(MessageError) -> Transaction) throws(MessageError) {
-        let version = try formatVersion(of: bytes, newest: MessageLimits.transactionFormatVersion, what: "transaction")
+        let version = try formatVersion(of: bytes, newest: StateFormat.current, what: "transaction")
         self = try decode()
-        predatesRemovalCount = version == MessageLimits.plainTransactionFormatVersion && countsAsRemoval
+        predatesRemovalCount = version == MessageLimits.uncountedTransactionFormatVersion && countsAsRemoval
     }
 
     /// Whether the transaction creates or updates any task.

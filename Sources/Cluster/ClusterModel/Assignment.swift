@@ -247,7 +247,7 @@ public struct NetworkEndpoint: Hashable, Sendable {
     /// Whether the task serves although it ``TaskStatus/lacksPort``.
     public var lacksPort: Bool
     /// The ``ownNames`` of a task that has yet to pass its first health check, or is stopping. They have a field of
-    /// their own, because nodes before 0.6.0 would send the clients of a host name that tasks share to this one too.
+    /// their own, because the clients of a host name that tasks share must not reach this one.
     public var idleNames: [String] = []
     /// Whether the task has its names only until it has ended, so that it can hand over to its peers.
     public var isStopping = false

@@ -98,6 +98,5 @@ extension CertificateInfo: StructMessage {
         try coder.field(3, "trust_digest", &trustDigest)
         try coder.field(4, "expires_at", &expiresAt)
         try coder.field(30, "key_digest", &keyDigest)
-        coder.uses(.nodeKey, if: !keyDigest.isEmpty)
     }
 }

@@ -113,22 +113,11 @@ extension Cluster: StructMessage {
         var scope = kitScope == .blank ? nil : kitScope
         try coder.field(182, "kit_scope", &scope)
         kitScope = scope ?? .blank
-        coder.uses(.kitScope, if: scope != nil)
         try coder.list(200, "stack_restores", &stackRestores)
         try coder.list(201, "unheard_removals", &unheardRemovals)
         var updates = imageUpdates == .blank ? nil : imageUpdates
         try coder.field(210, "image_updates", &updates)
         imageUpdates = updates ?? .blank
-        coder.uses(.imageUpdate, if: updates != nil)
-        coder.uses(.recoveryKit, if: kit != nil || recovery != nil)
-        coder.uses(.dismissedAdvice, if: !dismissedAdvice.isEmpty)
-        coder.uses(.notification, if: notified != nil)
-        coder.uses(.standbyLease, if: !leases.isEmpty)
-        coder.uses(.frontDoor, if: door != nil)
-        coder.uses(.registryLogin, if: !logins.isEmpty)
-        coder.uses(.clusterImage, if: !images.isEmpty)
-        coder.uses(.volumeTransfer, if: !transfers.isEmpty)
-        coder.uses(.backupRepository, if: !repositories.isEmpty)
     }
 }
 

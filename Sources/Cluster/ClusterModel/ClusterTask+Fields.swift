@@ -163,14 +163,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(142, "is_sole_server", &rare.isSoleServer)
         try coder.field(150, "owner_task", &rare.ownerTask)
         try coder.list(160, "created_folders", &rare.createdFolders)
-        coder.uses(.boundFolder, if: !rare.createdFolders.isEmpty)
-        coder.uses(.frontDoor, if: isCanary)
-        coder.uses(.volumeTransfer, if: rare.dataTime != nil)
-        coder.uses(.genericResource, if: !rare.genericResources.isEmpty)
-        coder.uses(.rebalance, if: awaitsSuccessor || rare.preferredNode != nil)
-        coder.uses(.job, if: isOfJob)
         // Not in the status itself: an agent's report must not decide a transaction's format.
-        coder.uses(.readiness, if: status.container?.isReady != nil)
         guard coder.isReading else { return }
         rareBox = rare.boxed
         if let ownSpec {

@@ -299,7 +299,6 @@ extension TaskStatus: StructMessage {
         try coder.field(6, "is_serving", &isServing)
         try coder.field(7, "cause", &causeBox)
         try coder.field(8, "quoted_bytes", &quotedBytes)
-        coder.uses(.quote, if: quotedBytes != 0)
     }
 }
 
@@ -373,12 +372,10 @@ extension ContainerStatus: StructMessage {
         try coder.field(6, "running_since", &runningSince)
         try coder.field(7, "exposed_port", &exposedPort)
         try coder.list(8, "listening_ports", &listeningPorts)
-        coder.uses(.listeningPort, if: !listeningPorts.isEmpty)
         try coder.field(9, "findings", &findings.rawValue)
         try coder.list(10, "admitted_addresses", &admittedAddresses)
-        coder.uses(.finding, if: hasFindings)
         try coder.list(11, "written_binds", &writtenBinds)
-        coder.uses(.folderWrite, if: !writtenBinds.isEmpty)
+        coder.isNew(if: !writtenBinds.isEmpty)
     }
 }
 
@@ -416,7 +413,6 @@ extension NetworkAttachment: StructMessage {
         try coder.field(2, "address", &address)
         try coder.list(3, "aliases", &aliases)
         try coder.field(4, "is_inherited", &isInherited)
-        coder.uses(.slotAddress, if: isInherited)
     }
 }
 

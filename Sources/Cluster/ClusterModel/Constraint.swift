@@ -64,14 +64,6 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Whether Docker supports the operator too.
-    var isComparison: Bool {
-        switch condition {
-        case .equal, .notEqual: true
-        case .among, .notAmong, .exists, .notExists: false
-        }
-    }
-
     /// Whether the constraint asks for a node with this host name.
     public func pins(to hostname: String) -> Bool {
         switch condition {

@@ -36,7 +36,6 @@ extension ContainerHook: StructMessage {
         try coder.field(4, "working_directory", &workingDirectory)
         try coder.field(5, "is_privileged", &isPrivileged)
         try coder.field(6, "image", &image)
-        coder.uses(.startStep, if: !image.isEmpty)
     }
 }
 

@@ -143,12 +143,7 @@ extension ContainerSpec: StructMessage {
         var probed = readiness
         try coder.field(43, "readiness", &probed)
         try coder.list(44, "start_steps", &startSteps)
-        coder.uses(.startStep, if: !startSteps.isEmpty)
         if coder.isReading { (host, readiness) = (ownHost ?? HostSettings(), probed) }
-        coder.uses(.hostSettings, if: ownHost != nil)
-        coder.uses(.containerHook, if: !startHooks.isEmpty || !stopHooks.isEmpty)
-        coder.uses(.readiness, if: probed != nil)
-        coder.uses(.userNamespace, if: userNamespace != .host)
     }
 }
 
@@ -325,13 +320,6 @@ extension Mount: StructMessage {
         try coder.field(5, "read_only", &readOnly)
         try coder.field(6, "image", &image)
         try coder.field(7, "subpath", &subpath)
-        coder.uses(.volumeDriver, if: volume?.isFolder == false)
-        coder.uses(.volumeLabels, if: volume?.labels.isEmpty == false)
-        coder.uses(
-            .scheduleSyntax, if: CronExpression.hasNewerSyntax(volume?.labels[BackupPolicy.Label.times.rawValue]))
-        coder.uses(.kitDump, if: KitDump.isStated(in: volume?.labels ?? [:]))
-        coder.uses(.partialMount, if: isPartial)
-        coder.uses(.bindRecursion, if: recursion != .enabled)
         if !coder.isReading { return }
         if let image {
             (source, recursion) = (.image(image), .enabled)

@@ -56,7 +56,6 @@ extension HistoryEntry: StructMessage {
         try coder.field(14, "began", &began)
         try coder.field(15, "ended", &ended)
         try coder.field(16, "relapses", &relapses)
-        coder.uses(.history, if: true)
     }
 }
 

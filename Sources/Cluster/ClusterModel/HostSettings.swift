@@ -104,7 +104,6 @@ extension HostSettings: StructMessage {
         try coder.field(21, "realtime_runtime", &realtimeRuntime)
         try coder.field(22, "realtime_period", &realtimePeriod)
         try coder.field(23, "app_armor_profile", &appArmorProfile)
-        coder.uses(.access, if: !appArmorProfile.isEmpty)
     }
 }
 

@@ -116,7 +116,6 @@ extension ImageUpdates: StructMessage {
         try coder.list(6, "runs", &runs)
         try coder.field(7, "last_run", &lastRun)
         try coder.list(8, "watched", &watched)
-        coder.uses(.imageProbation, if: !watched.isEmpty)
     }
 }
 
@@ -164,6 +163,5 @@ extension ImageProbation: StructMessage {
         try coder.list(4, "crashes", &crashes)
         try coder.list(5, "excused", &excused)
         try coder.field(6, "closed_since", &closedSince)
-        coder.uses(.imageProbation, if: true)
     }
 }

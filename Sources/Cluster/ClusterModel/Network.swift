@@ -42,7 +42,7 @@ extension Network: StructMessage {
         try coder.field(4, "allocation", &allocation)
         try coder.field(5, "is_removed", &isRemoved)
         try coder.list(6, "known_addresses", &knownAddresses)
-        coder.uses(.knownAddress, if: !knownAddresses.isEmpty)
+        coder.isNew(if: !knownAddresses.isEmpty)
     }
 }
 
@@ -95,8 +95,6 @@ extension NetworkSpec: StructMessage {
         try coder.map(8, "driver_options", &driverOptions)
         try coder.field(9, "range", &range)
         try coder.map(10, "reserved", &reserved)
-        coder.uses(.addressRange, if: range != nil || !reserved.isEmpty)
-        coder.uses(.macvlan, if: !isOverlay)
     }
 }
 

@@ -58,7 +58,6 @@ extension Node: StructMessage {
         try coder.field(5, "status", &status)
         try coder.field(6, "manager", &manager)
         try coder.list(20, "attachments", &attachments)
-        coder.uses(.containerAttachment, if: !attachments.isEmpty)
     }
 }
 
@@ -181,23 +180,14 @@ extension NodeDescription: StructMessage {
         try coder.field(23, "front_door", &door)
         try coder.list(24, "removed_volumes", &removedVolumes)
         try coder.list(25, "conditions", &conditions)
-        coder.uses(.nodeCondition, if: !conditions.isEmpty)
         try coder.list(26, "old_copies", &oldCopies)
-        coder.uses(.oldCopy, if: !oldCopies.isEmpty)
+        coder.isNew(if: !oldCopies.isEmpty)
         try coder.field(60, "restored_at", &restoredAt)
-        coder.uses(.volumeIdentity, if: restoredAt != nil)
         try coder.field(61, "routes", &routes)
-        coder.uses(.nodeRoutes, if: routes != nil)
         try coder.list(62, "other_addresses", &otherAddresses)
-        coder.uses(.otherAddress, if: !otherAddresses.isEmpty)
         try coder.field(75, "backups", &backups)
-        coder.uses(.recoveryKit, if: backups != nil)
         try coder.list(110, "former_hostnames", &formerHostnames)
-        coder.uses(.formerHostname, if: !formerHostnames.isEmpty)
         frontDoor = door ?? .off
-        coder.uses(.frontDoor, if: door != nil)
-        coder.uses(.agentPort, if: agentPort != nil)
-        coder.uses(.nodeVolume, if: volumes != nil)
     }
 }
 
@@ -286,6 +276,5 @@ extension Resources: StructMessage {
         try coder.field(1, "nano_cpus", &nanoCPUs)
         try coder.field(2, "memory_bytes", &memoryBytes)
         try coder.list(50, "generic", &generic)
-        coder.uses(.genericResource, if: !generic.isEmpty)
     }
 }

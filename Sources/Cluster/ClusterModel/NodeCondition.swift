@@ -69,7 +69,6 @@ extension NodeCondition: StructMessage {
         try coder.list(4, "silent_peers", &silentPeers)
         try coder.field(5, "is_recovering", &isRecovering)
         try coder.list(6, "disk_users", &diskUsers)
-        coder.uses(.diskUser, if: !diskUsers.isEmpty)
     }
 }
 

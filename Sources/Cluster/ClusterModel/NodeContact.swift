@@ -18,12 +18,6 @@ public struct NodeContact: Hashable, Sendable {
 }
 
 extension Node {
-    private static let routeChecksSince = EngineVersion(0, 6, 0)
-
-    /// Whether the node's version sends overlay datagrams only to the addresses that its peers bind.
-    public var hasFixedRoutes: Bool {
-        description.flatMap { EngineVersion($0.engineVersion) }.map { $0 < Node.routeChecksSince } ?? false
-    }
 
     /// Nil until a worker has registered. Managers must be reachable at their advertised address.
     public var contact: NodeContact? {

@@ -84,9 +84,7 @@ extension NodeRoutes: StructMessage {
         try coder.field(2, "is_summary", &isSummary)
         try coder.list(3, "local_overlaps", &localOverlaps)
         try coder.list(4, "unguarded_ports", &unguardedPorts)
-        coder.uses(.unguardedPort, if: !unguardedPorts.isEmpty)
         try coder.list(10, "shortfalls", &shortfalls)
-        coder.uses(.shortfall, if: !shortfalls.isEmpty)
         try coder.list(20, "taken_ports", &takenPorts)
     }
 }

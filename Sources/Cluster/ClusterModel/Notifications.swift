@@ -66,7 +66,6 @@ extension NotificationReceiver: StructMessage {
         try coder.field(6, "delivered_at", &deliveredAt)
         try coder.field(7, "fault", &fault)
         try coder.field(8, "failing_since", &failingSince)
-        coder.uses(.messageChannel, if: target.format == .mail || target.format == .telegram)
     }
 }
 

@@ -87,10 +87,6 @@ extension Revision: StructMessage {
         try coder.field(15, "files", &files)
         try coder.field(16, "files_of", &filesOf)
         try coder.field(17, "written", &written)
-        coder.uses(.keptFile, if: !filesOf.isEmpty)
-        coder.uses(.deployment, if: isPartial)
-        coder.uses(.revision, if: true)
-        coder.uses(.failedRevision, if: !failed.isEmpty)
     }
 }
 

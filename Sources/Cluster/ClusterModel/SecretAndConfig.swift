@@ -33,7 +33,6 @@ extension Secret: StructMessage {
         try coder.map(4, "labels", &labels)
         try coder.field(5, "data", &data)
         try coder.field(6, "is_template", &isTemplate)
-        coder.uses(.payloadTemplate, if: isTemplate)
     }
 }
 
@@ -70,6 +69,5 @@ extension Config: StructMessage {
         try coder.map(4, "labels", &labels)
         try coder.field(5, "data", &data)
         try coder.field(6, "is_template", &isTemplate)
-        coder.uses(.payloadTemplate, if: isTemplate)
     }
 }

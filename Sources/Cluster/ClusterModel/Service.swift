@@ -97,18 +97,7 @@ extension Service: StructMessage {
         try coder.field(181, "was_last_update_unchanged", &wasLastUpdateUnchanged)
         try coder.list(190, "joined_writers", &joinedWriters)
         try coder.field(200, "is_spread", &isSpread)
-        coder.uses(.spreadService, if: isSpread)
-        coder.uses(.joinedWriter, if: !joinedWriters.isEmpty)
-        coder.uses(.sentForm, if: !sentForm.isEmpty || wasLastUpdateUnchanged)
-        coder.uses(.slotAddress, if: !slotAddresses.isEmpty)
-        coder.uses(.volumeProtection, if: !rivals.isEmpty)
-        coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
-        coder.uses(.virtualIP, if: !virtualIPs.isEmpty)
-        coder.uses(.stableName, if: Set(virtualIPs.map(\.network)).count < virtualIPs.count)
-        coder.uses(.rebalance, if: rebalance != nil)
-        coder.uses(.slotHome, if: !homes.isEmpty)
-        coder.uses(.job, if: spec.mode.isJob || job != nil)
-        coder.uses(.autoscaling, if: autoscale != nil)
+        coder.isNew(if: isSpread)
     }
 }
 
@@ -179,11 +168,6 @@ extension ServiceSpec: StructMessage {
         try coder.field(6, "rollback", &rollback)
         try coder.field(7, "endpoint_mode", &endpointMode)
         try coder.list(8, "ports", &ports)
-        coder.uses(.access, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isAccessLabel))
-        coder.uses(.routeOption, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isOptionLabel))
-        coder.uses(.backendTLS, if: hasRoutes && labels.contains(where: HTTPRoute.asksForTLS))
-        coder.uses(.jobTimeout, if: mode.isJob && labels[JobSchedule.Label.timeout.rawValue] != nil)
-        coder.uses(.scheduleSyntax, if: CronExpression.hasNewerSyntax(labels[JobSchedule.Label.times.rawValue]))
     }
 }
 
@@ -283,8 +267,7 @@ public enum UpdateOrder: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
     case stopFirst = 0
     case startFirst = 1
 
-    /// The service label with which start-first gives way where no node has room for a second task. Managers before
-    /// 0.7.0 accept and ignore it.
+    /// The service label with which start-first gives way where no node has room for a second task.
     public static let fallbackLabel = OwnLabel.orderFallback.name
     public static let fallbackValue = "stop-first"
 }
@@ -390,7 +373,6 @@ extension UpdateStatus: StructMessage {
         try coder.field(5, "is_canary", &isCanary)
         try coder.field(6, "cause", &statedCause)
         try coder.field(7, "quoted_bytes", &quotedBytes)
-        coder.uses(.quote, if: quotedBytes != 0)
     }
 }
 

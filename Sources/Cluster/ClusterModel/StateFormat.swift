@@ -16,6 +16,6 @@ public enum StateFormat {
 extension MessageCoder {
     /// Records that the message has a value that the last release would drop.
     mutating func isNew(if isUsed: Bool) {
-        uses(.folderWrite, if: isUsed)
+        if isUsed { hasNewFields = true }
     }
 }

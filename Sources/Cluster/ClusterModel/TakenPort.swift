@@ -22,6 +22,5 @@ extension TakenPort: StructMessage {
         try coder.field(2, "number", &number)
         try coder.field(3, "address", &address)
         try coder.field(4, "owner", &owner)
-        coder.uses(.finding, if: true)
     }
 }

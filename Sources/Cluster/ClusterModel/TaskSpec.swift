@@ -98,12 +98,6 @@ extension TaskSpec: StructMessage {
         try coder.field(9, "names_slots_after_nodes", &namesSlotsAfterNodes)
         try coder.list(10, "http_ports", &httpPorts)
         try coder.field(11, "confined", &isConfined)
-        coder.uses(.access, if: isConfined)
-        coder.uses(.frontDoor, if: !httpPorts.isEmpty)
-        coder.uses(.nodeSlot, if: namesSlotsAfterNodes)
-        coder.uses(.trafficGuard, if: container.hasGuards)
-        coder.uses(.sidecar, if: networkOwner != nil)
-        coder.uses(.predefinedNetwork, if: predefinedNetwork != nil)
     }
 }
 
@@ -113,9 +107,6 @@ extension Mount {
         guard case .volume(_, _, let definition) = source else { return nil }
         return definition
     }
-
-    /// Whether the mount uses an image or a subpath, so that older versions would mount something else.
-    var isPartial: Bool { if case .image = source { true } else { !subpath.isEmpty } }
 
     fileprivate mutating func removeVolumeLabels() {
         guard case .volume(let name, let copies, var definition) = source, !definition.labels.isEmpty else { return }
@@ -167,7 +158,6 @@ extension ResourceLimits: StructMessage {
         try coder.field(2, "memory_bytes", &memoryBytes)
         try coder.field(3, "pids", &pids)
         try coder.signed(4, "swap_bytes", &swapBytes)
-        coder.uses(.swapLimit, if: swapBytes != nil)
     }
 }
 
@@ -239,9 +229,6 @@ extension Placement: StructMessage {
         try coder.field(3, "max_replicas_per_node", &maxReplicasPerNode)
         try coder.list(50, "platforms", &platforms)
         try coder.field(51, "avoids_managers", &avoidsManagers)
-        coder.uses(.access, if: avoidsManagers)
-        coder.uses(.imagePlatform, if: !platforms.isEmpty)
-        coder.uses(.constraintOperator, if: !constraints.allSatisfy(\.isComparison))
     }
 }
 
@@ -265,7 +252,6 @@ extension NetworkAttachmentSpec: StructMessage {
         try coder.field(1, "network", &network)
         try coder.list(2, "aliases", &aliases)
         try coder.field(3, "address", &address)
-        coder.uses(.serviceAddress, if: address != nil)
     }
 }
 

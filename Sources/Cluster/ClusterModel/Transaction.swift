@@ -16,9 +16,11 @@ public struct Transaction: Hashable, Sendable {
     /// snapshots taken before and after an upgrade would lead to different states.
     public var predatesRemovalCount = false
 
-    /// Rejects the transaction if an object would get a published port, subnet or address that another one has. Opt-in,
-    /// because older programs do not perform this check.
+    /// Rejects the transaction if an object would get a published port, subnet or address that another one has. Entries
+    /// without it, such as all that were written before 0.3.0, are applied unchecked.
     public var refusesConflicts = false
+    /// The ``StateFormat`` that the state has from this entry on; 0 in all other entries.
+    public var raisesFormatTo: UInt8 = 0
 
     /// Whether the transaction may give an object an exclusive resource other than its name.
     public var mayConflict: Bool {
@@ -31,6 +33,13 @@ public struct Transaction: Hashable, Sendable {
             default: false
             }
         }
+    }
+
+    /// The transaction with its check for conflicts, if it needs one.
+    public var checked: Transaction {
+        var transaction = self
+        if mayConflict { transaction.refusesConflicts = true }
+        return transaction
     }
 
     /// Whether the transaction removes any object other than a task.
@@ -68,11 +77,11 @@ extension Transaction: StructMessage {
         try coder.field(3, "earlier_attempt", &earlierAttempt)
         try coder.fixed(4, "id", &id)
         try coder.field(5, "refuses_conflicts", &refusesConflicts)
-        coder.uses(.conflictCheck, if: refusesConflicts)
+        try coder.field(6, "raises_format_to", &raisesFormatTo)
         if !coder.isReading, let context = coder.context as? TransactionContext {
             var specs = context.specs
             try coder.list(50, "task_specs", &specs)
-            context.marks = coder.marks
+            context.hasNewFields = coder.hasNewFields
         }
     }
 }
@@ -102,15 +111,6 @@ extension Change: ChoiceMessage {
         mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
             try coder.field(1, "key", &key)
             try coder.field(2, "version", &version)
-            switch key {
-            case .revision: coder.uses(.revision, if: true)
-            case .certificate: coder.uses(.frontDoor, if: true)
-            case .user, .stack, .audit: coder.uses(.access, if: true)
-            case .volume: coder.uses(.storedVolume, if: true)
-            case .deployment: coder.uses(.deployment, if: true)
-            case .history: coder.uses(.history, if: true)
-            default: break
-            }
         }
     }
 

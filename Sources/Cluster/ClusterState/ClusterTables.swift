@@ -22,9 +22,8 @@ public struct ClusterTables: Sendable {
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
     public private(set) var lastRemoval: UInt64 = 0
-    /// The format of the newest ``StoredFeature`` in any applied transaction, refused ones included; initially 1.
-    /// Versions that cannot read this format can load neither the state nor the log after it.
-    public private(set) var format: UInt8 = 1
+    /// The ``StateFormat`` of the next entries and snapshots. Versions that cannot read it load neither.
+    public private(set) var format: UInt8
     /// Whether every node reads the current format, so that new fields may be stored.
     public var isUpgraded: Bool { format >= StateFormat.current }
 
@@ -42,7 +41,9 @@ public struct ClusterTables: Sendable {
     private var sidecarIDs: TreeSet<ServiceID> = []
     private var templates = TaskTemplates()
 
-    public init() {}
+    /// - Parameter format: by default that of a new cluster. A manager that has yet to read its cluster's state begins
+    ///   with the last release's.
+    public init(format: UInt8 = StateFormat.current) { self.format = format }
 
     public var cluster: Cluster? { roster.cluster }
     public var nodes: Table<NodeTag, Node> { roster.nodes }
@@ -142,7 +143,11 @@ public struct ClusterTables: Sendable {
     public var objects: ObjectsInOrder { ObjectsInOrder(self) }
 
     /// The state that a raft snapshot holds.
-    public init(objects: some Sequence<ClusterObject>, index: UInt64, lastRemoval: UInt64 = 0, format: UInt8 = 1) {
+    public init(
+        objects: some Sequence<ClusterObject>, index: UInt64, lastRemoval: UInt64 = 0,
+        format: UInt8 = StateFormat.current
+    ) {
+        self.init()
         restore(objects)
         restore(index: index, lastRemoval: lastRemoval, format: format)
     }
@@ -169,7 +174,9 @@ public struct ClusterTables: Sendable {
 
     /// Sets the fields that a raft snapshot stores besides its objects.
     public mutating func restore(index: UInt64, lastRemoval: UInt64, format: UInt8) {
-        (self.index, self.lastRemoval, self.format) = (index, lastRemoval, format)
+        self.index = index
+        self.lastRemoval = lastRemoval
+        self.format = max(format, StateFormat.lastRelease)
     }
 
     private func resolved(_ ids: [TaskID]) -> [ClusterTask] { ids.sorted().compactMap { tasks[$0] } }
@@ -213,16 +220,12 @@ extension ClusterTables {
     /// Applies a committed transaction atomically: nothing is applied if a version or name conflicts.
     ///
     /// The outcome is a function of the state and the arguments alone, so it is the same on every manager.
-    ///
-    /// - Parameter entryFormat: see `Transaction.features(above:entryFormat:)`.
-    public mutating func apply(_ transaction: Transaction, at index: UInt64, entryFormat: UInt8? = nil) -> Result<
+    public mutating func apply(_ transaction: Transaction, at index: UInt64) -> Result<
         [StateChange], TransactionRefusal
     > {
         invariant(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
-        let features = transaction.features(above: format, entryFormat: entryFormat)
-        invariant(features == transaction.features(above: format), "entry \(index) has features above its format")
-        for feature in features { format = max(format, feature.format) }
+        format = max(format, transaction.raisesFormatTo)
         // A single change needs no copy for rollback: only the conflict check refuses it after modifying the state.
         let before = transaction.changes.count > 1 || transaction.refusesConflicts ? withoutTasks : nil
         let lastRemoval = lastRemoval

@@ -40,6 +40,8 @@ public struct LoopSchedule: Sendable {
     private var lastNow = Timestamp.zero
     private var clock = SteadyClock()
     private var steadySince = Timestamp.zero
+    /// The state's format at the last step.
+    private var format: UInt8?
     /// Whether a loop's transactions are in flight.
     public private(set) var isUnderWay = false
     /// Takes its turn before ``VolumesLoop``. It is no ``ControlLoop``, because it needs the monotonic clock.
@@ -166,10 +168,16 @@ public struct LoopSchedule: Sendable {
         // Rescan if the clock was set back, which would otherwise delay the loops' timers by as much.
         if now < lastNow { onChanges(nil) }
         lastNow = now
+        // A raised format changes no object, but lets the loops write what they have held back.
+        if let former = exchange(&format, with: tables.format), former != tables.format { onChanges(nil) }
         give(steadySince: clock.since(now: now, instant: instant))
         while !isUnderWay, next < entries.count {
             let index = next
             next += 1
+            if index == 0, let transaction = tables.upgrade(at: now) {
+                isUnderWay = true
+                return Work(kind: entries[index].kind, transactions: [transaction], index: index)
+            }
             if entries[index].kind == .volumes, let cluster = leases.review(tables, now: instant, random: &random) {
                 isUnderWay = true
                 let transaction = Transaction([.update(.cluster(cluster), bySpec: false)], time: now)
@@ -189,7 +197,7 @@ public struct LoopSchedule: Sendable {
             // Only allocation is checked for conflicts. An automatic rollback may request a port that another service
             // has taken since; its tasks then wait and report that. If refused, it would be proposed forever.
             let isChecked = kind == .allocation && !isMutant("PORT_GIVEN_TWICE")
-            let transactions = isChecked ? output.transactions.map { $0.checked(in: tables) } : output.transactions
+            let transactions = isChecked ? output.transactions.map(\.checked) : output.transactions
             return Work(kind: kind, transactions: transactions, index: index)
         }
         return nil

@@ -19,10 +19,9 @@ extension Manager {
     /// - Throws: ``Failure``: `conflict` for a stale version, `unavailable` if no leader was found in time, `unknown`
     ///   if the outcome could not be determined.
     public func propose(_ transaction: Transaction) async throws -> LogIndex {
-        // The leader may run an older version without this check, and would only report an unreadable transaction.
-        if let refusal = refusalOfFeatures(in: transaction) { throw refusal }
-        let transaction = transaction.mayConflict ? replica.look { transaction.checked(in: $0) } : transaction
-        var attempts = ProposalAttempts(transaction, id: .random(in: 2 ... .max))
+        ) { throw refusal }
+        let transaction = transaction.mayConflict ? replica.look { transaction.checked } : transaction
+        var attempts = ProposalAttempts(transaction.checked, id: .random(in: 2 ... .max))
         let deadline = Clock.now + ManagerLimits.proposeTimeout
         let index: LogIndex
         do {
@@ -70,14 +69,17 @@ extension Manager {
         guard let address = leaderAddress else {
             throw Failure(.unavailable, "the cluster has no leader at the moment")
         }
-        return try await calls.call(to: address).propose(encoded(transaction))
+        let proposal = Proposal(transaction: transaction, data: try encoded(transaction))
+ // A leader of the last release would only report an unreadable transaction.
+ if let refusal = refusalOfFormat(of: proposal) { throw refusal }
+ return try await calls.call(to: address).propose(proposal.data)
     }
 
     /// Proposes on this manager, which must lead.
     ///
     /// - Parameter deadline: for Raft's answer; nil: ``ManagerLimits/proposeTimeout`` from now.
-    /// - Throws: ``Failure`` `failedPrecondition` if the change would remove managers that the quorum needs, or uses a
-    ///   feature that some nodes cannot read.
+    /// - Throws: ``Failure`` `failedPrecondition` if the change would remove managers that the quorum needs, or has a
+    ///   field that some nodes cannot read.
     func proposeHere(_ transaction: Transaction, until deadline: Instant? = nil) async throws -> LogIndex {
         let deadline = deadline ?? Clock.now + ManagerLimits.proposeTimeout
         let proposal = Proposal(transaction: transaction, data: try encoded(transaction))
@@ -93,15 +95,14 @@ extension Manager {
 
     /// The leader's checks of a transaction that need no contact with other nodes.
     private func refusal(of proposal: Proposal) -> Failure? {
-        refusalOfMoves(in: proposal.transaction)
-            ?? refusalOfFeatures(in: proposal.transaction, entryFormat: proposal.data.first)
-    }
+        refusalOfMoves(in: proposal.transaction) ?? refusalOfFormat(of: proposal)
+ }
 
-    private func refusalOfFeatures(in transaction: Transaction, entryFormat: UInt8? = nil) -> Failure? {
-        // Features up to the stored format need no check: every node can already read them.
-        let features = transaction.features(above: view.format, entryFormat: entryFormat)
-        return features.isEmpty ? nil : replica.look { StoredFeature.refusal(of: features, in: $0) }
-    }
+ /// Only the entry that raises the format may have a newer one than the state.
+ private func refusalOfFormat(of proposal: Proposal) -> Failure? {
+ guard let format = proposal.data.first, format > max(view.format, proposal.transaction.raisesFormatTo) else { return nil }
+ return replica.look { $0.refusalBeforeUpgrade(of: "this change") }
+ }
 
     var rolesArePaused: Bool { rolePauses.withLock { $0 > 0 } }
 

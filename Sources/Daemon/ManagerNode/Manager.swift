@@ -331,13 +331,11 @@ public final class Manager: Sendable {
         return try? await calls.activeManagers(at: address)
     }
     /// The entry nodes that have not applied their latest orders. All that serve count if the leader does not answer in
-    /// time, and none if it runs an older version.
+    /// time.
     public func outdatedDoors() async -> [NodeID] {
         if let leader { return await leader.outdatedDoors }
-        if let address = leaderAddress {
-            do { return try await calls.ask(NodeCalls.outdatedDoors, at: address).elements } catch {
-                if (error as? RPCError)?.code == .unimplemented { return [] }
-            }
+        if let address = leaderAddress, let doors = try? await calls.ask(NodeCalls.outdatedDoors, at: address) {
+            return doors.elements
         }
         return replica.tables.entryNodes.filter(\.servesHTTP).map(\.id)
     }

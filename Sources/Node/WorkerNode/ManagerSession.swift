@@ -209,7 +209,7 @@ extension AgentMessage {
         .registration(
             Registration(
                 machine: machine, mark: marks.own, earlierMarks: marks.earlier, lineage: lineage,
-                underlayMTU: UInt32(underlay ?? 0), answers: true, held: held))
+                underlayMTU: UInt32(underlay ?? 0), held: held))
     }
 
     fileprivate init(_ report: Worker.AgentReport) {

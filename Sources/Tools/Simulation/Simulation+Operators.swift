@@ -58,7 +58,7 @@ extension Simulation {
         if changes.isEmpty { return }
         let changes = VolumeRivals(process.tables).marking(changes)
         noteProposal(changes, in: process.tables)
-        let transaction = Transaction(changes, time: wallClock(of: process.id)).checked(in: process.tables)
+        let transaction = Transaction(changes, time: wallClock(of: process.id)).checked
         process.propose(transaction) { [self] outcome in
             if case .success = outcome, let interest { coverage.note(interest) }
         }

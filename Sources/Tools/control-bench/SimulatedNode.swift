@@ -153,7 +153,7 @@ final class SimulatedNode: Sendable {
     private func registration() -> AgentMessage {
         let mark = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
         let held = state.withLock { $0.agent.digests() }
-        return .registration(Registration(machine: description, mark: mark, answers: true, held: held))
+        return .registration(Registration(machine: description, mark: mark, held: held))
     }
 
     private func take(_ message: AssignmentMessage) {

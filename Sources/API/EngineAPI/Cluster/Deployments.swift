@@ -53,7 +53,6 @@ extension EngineAPI {
     /// Newest first.
     fileprivate func deployments(ofStack name: String, id: String?) async throws -> Response {
         let tables = try await managerTables()
-        if let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
         let queue = DeploymentQueue(ofStack: name, in: tables)
         let found = queue.all.reversed().filter { $0.id.description.hasPrefix(id ?? "") }
         return try Reply.json(found.map { view(of: $0, in: queue, tables) })
@@ -64,7 +63,6 @@ extension EngineAPI {
         (claimed.user, claimed.isOfAdministrator) = (caller.user, caller.isAdministrator)
         let seen = max(0, report.SeenEvents ?? 0)
         try await writeBesideLeader { tables in
-            if let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
             return try DeploymentQueue(ofStack: stack, in: tables).accept(
                 claimed, seenEvents: seen, followsRollback: report.FollowsRollback == true, now: cluster.now())
         }

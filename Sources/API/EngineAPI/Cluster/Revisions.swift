@@ -245,7 +245,7 @@ extension EngineAPI {
             let transaction = Transaction(step, time: now)
             // No step may be refused once an earlier one is written.
             let outcome = future.apply(
-                steps.count > 1 ? transaction.checked(in: future) : transaction, at: future.index + 1)
+                steps.count > 1 ? transaction.checked : transaction, at: future.index + 1)
             if case .failure(let refusal) = outcome { throw Failure(refusal) }
         }
         for case .create(.service(let service)) in steps.joined() { _ = try check(service.spec, future) }

@@ -63,7 +63,7 @@ enum ServiceChanges {
         guard shown.Spec.TaskTemplate?.ContainerSpec?.Privileges?.AppArmor?.Mode == "disabled" else { return }
         var without = spec
         without.task.container.host.appArmorProfile = ""
-        ServiceUpdates.nameSlots(in: &without, of: service.spec, in: tables)
+        ServiceUpdates.nameSlots(in: &without, of: service.spec)
         if service.spec.task.makesSameTask(as: without.task) { spec.task.container.host.appArmorProfile = "" }
     }
 

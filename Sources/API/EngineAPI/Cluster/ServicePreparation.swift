@@ -25,7 +25,7 @@ extension EngineAPI {
         warnings += protection.warnings
         try refuseGuesses(inRoutesOf: spec, tables)
         warnings += try ServiceChanges.settleUserNamespace(of: &spec)
-        ServiceUpdates.nameSlots(in: &spec, in: tables)
+        ServiceUpdates.nameSlots(in: &spec)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)
         spec.task.container.registryAuth = try exchange.account(for: spec, of: nil, in: tables, warnings: &warnings)

@@ -139,7 +139,7 @@ extension Shared: FieldValue where Value: StructMessage {
     @inlinable public func write(to coder: inout MessageCoder) {
         guard let encoding = box.encoding else { return value.write(to: &coder) }
         coder.append(encoding.bytes)
-        coder.marks.formUnion(encoding.marks)
+        if encoding.hasNewFields { coder.hasNewFields = true }
     }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
         Self(try Value.read(from: &coder))
@@ -152,7 +152,7 @@ extension Shared: FieldValue where Value: StructMessage {
         var coder = MessageCoder()
         box.value.writeFields(to: &coder)
         var copy = self
-        copy.box = Box(box.value, Encoding(bytes: coder.bytes, marks: coder.marks))
+        copy.box = Box(box.value, Encoding(bytes: coder.bytes, hasNewFields: coder.hasNewFields))
         return copy
     }
 }

@@ -22,8 +22,8 @@ public struct MessageCoder {
     public let isReading: Bool
     /// State shared by nested messages, such as values that are written once for all of them.
     public var context: AnyObject?
-    /// Set by the messages while they are written.
-    public var marks = MessageMarks()
+    /// Set by a message that writes a field which the last release cannot read. It is never stored.
+    public var hasNewFields: Bool = false
     @usableFromInline var bytes: [UInt8]
     @usableFromInline var place: Place
 

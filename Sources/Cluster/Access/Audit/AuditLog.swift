@@ -22,8 +22,7 @@ public enum AuditLimits {
 }
 
 extension ClusterTables {
-    /// The log begins with the first user, and continues after the last one is removed. Both prove that every node can
-    /// read records.
+    /// The log begins with the first user, and continues after the last one is removed.
     public var keepsAudit: Bool { users.count > 0 || audit.count > 0 }
 
     /// Oldest first.

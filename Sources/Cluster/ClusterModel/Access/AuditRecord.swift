@@ -47,6 +47,5 @@ extension AuditRecord: StructMessage {
         try coder.field(9, "detail", &detail)
         try coder.field(10, "refusal", &refusal)
         try coder.field(11, "repetitions", &repetitions)
-        coder.uses(.access, if: true)
     }
 }

@@ -19,6 +19,5 @@ extension Author: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "name", &name)
         try coder.field(2, "commit", &commit)
-        coder.uses(.access, if: true)
     }
 }

@@ -4,7 +4,7 @@ public import Primitives
 public struct StackPolicy: Hashable, Sendable {
     /// One exception, such as the kind `port` with the value `8443`. An unknown kind allows nothing.
     public struct Entry: Hashable, Sendable {
-        /// The kinds that restrict a stack, which an older manager must therefore not ignore.
+        /// The kinds that restrict a stack.
         public static let demandKinds: Set<String> = ["userns", "pids", "egress"]
 
         public var kind: String
@@ -42,6 +42,5 @@ extension StackPolicy.Entry: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "kind", &kind)
         try coder.field(2, "value", &value)
-        coder.uses(.demand, if: Self.demandKinds.contains(kind))
     }
 }

@@ -44,12 +44,8 @@ extension StackRecord: StructMessage {
         try coder.field(7, "preview_age_key", &previewAgeKey)
         try coder.map(8, "variables", &variables)
         try coder.list(9, "deployer_variables", &deployerVariables)
-        coder.uses(.stackVariable, if: !variables.isEmpty || !deployerVariables.isEmpty)
         try coder.field(12, "maintenance", &maintenance)
         try coder.field(13, "stopped_at", &stoppedAt)
         try coder.field(14, "started_at", &startedAt)
-        coder.uses(.stackStop, if: stoppedAt != nil || startedAt != nil)
-        coder.uses(.access, if: policy != nil)
-        coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty || !previewAgeKey.isEmpty)
     }
 }

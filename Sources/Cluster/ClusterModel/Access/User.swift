@@ -47,8 +47,6 @@ extension User: StructMessage {
         try coder.list(10, "tickets", &tickets)
         try coder.field(11, "login", &login)
         try coder.field(12, "link", &link)
-        coder.uses(.access, if: true)
-        coder.uses(.personalLogin, if: login != nil || link != nil)
     }
 }
 
@@ -86,7 +84,6 @@ extension PersonalLogin: StructMessage {
         try coder.field(5, "factor_key", &factorKey)
         try coder.field(6, "used_step", &usedStep)
         try coder.field(7, "last_used_at", &lastUsedAt)
-        coder.uses(.personalLogin, if: true)
     }
 }
 
@@ -167,6 +164,5 @@ extension UserAuthority: StructMessage {
         try coder.field(1, "certificate", &certificate)
         try coder.field(2, "signing_key", &signingKey)
         try coder.list(3, "hosts", &hosts)
-        coder.uses(.access, if: true)
     }
 }

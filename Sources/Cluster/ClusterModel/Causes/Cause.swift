@@ -29,7 +29,6 @@ extension Cause: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "name", &name)
         try coder.field(2, "subject", &subject)
-        coder.uses(.cause, if: true)
     }
 }
 

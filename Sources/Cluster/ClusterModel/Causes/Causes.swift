@@ -1,5 +1,5 @@
 // Programs decide by these causes, and people read the text beside them. The raw values are stored and are part of the
-// API, so they cannot change. A new case needs no `StoredFeature`: older programs keep its name and read it as `other`.
+// API, so they cannot change. A new case needs no new format: older programs keep its name and read it as `other`.
 
 /// Why a task waits or has ended.
 public enum TaskCause: String, CauseKind {

@@ -1,18 +1,17 @@
 public import Primitives
 
-/// A message without a stated cause. Versions before 0.5.0 state none, and managers store none while such a node is in
-/// the cluster. This is the only place that derives a cause from a message's words.
+/// A message without a stated cause: one of Docker, or one that was stored before 0.5.0.
+/// This is the only place that derives a cause from a message's words.
 public enum LegacyText: Hashable, Sendable {
     case task(message: String, error: String)
     case update(String)
     case node(String)
-    case warning(String)
     case certificate(String)
     /// The fault of a transfer before 0.6.0.
     case transfer(String)
-    /// An error response of a daemon before 0.6.0, or of Docker's.
+    /// An error response of Docker's daemon.
     case refusal(httpStatus: Int, String)
-    /// The error of starting an exec before 0.6.0, or a plain container. Docker's client defines the exit codes of `run`
+    /// The error of starting a plain container. Docker's client defines the exit codes of `run`
     /// by these words, whatever has failed, and `swarmctl` has the same codes.
     case start(String)
 
@@ -21,7 +20,6 @@ public enum LegacyText: Hashable, Sendable {
         case .task(let message, let error): Self.ofTask(message, error)
         case .update(let text): Self.ofUpdate(text)
         case .node(let text): Self.ofNode(text).map { Cause($0) }
-        case .warning(let text): text.hasPrefix(CauseText.noVirtualIP) ? Cause(WarningCause.noVirtualIP) : nil
         case .certificate(let text):
             text.hasPrefix("the authority could not validate ") && text.prefix { $0 != ":" }.hasSuffix(" by HTTP")
                 ? Cause(CertificateCause.httpValidation) : nil
@@ -29,12 +27,6 @@ public enum LegacyText: Hashable, Sendable {
         case .refusal(let status, let text): Self.ofRefusal(status, text)
         case .start(let text): Self.ofStart(text.lowercased()).map { Cause($0) }
         }
-    }
-
-    /// A leader's refusal of a transaction, with the cause that a leader before 0.6.0 does not state.
-    public static func completing(_ failure: Failure) -> Failure {
-        let isStale = failure.causeName.isEmpty && failure.code == .conflict && failure.message.contains(outOfSequence)
-        return isStale ? failure.because(.staleVersion) : failure
     }
 
     /// The length of the end of a text that quotes a command or its output, for a text that does not state it. A task's

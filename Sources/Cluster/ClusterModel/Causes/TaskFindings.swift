@@ -88,10 +88,6 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
 }
 
 extension ContainerStatus {
-    /// Whether it uses ``StoredFeature/finding``.
-    public var hasFindings: Bool { !findings.isEmpty || !admittedAddresses.isEmpty }
-
-    public mutating func removeFindings() { (findings, admittedAddresses) = ([], []) }
 }
 
 extension TaskStatus {

@@ -159,7 +159,6 @@ extension DeploymentPlan: StructMessage {
         try coder.list(8, "surplus_objects", &surplusObjects)
         try coder.list(9, "created_objects", &createdObjects)
         try coder.field(10, "starts_empty", &startsEmpty)
-        coder.uses(.deployment, if: true)
     }
 }
 

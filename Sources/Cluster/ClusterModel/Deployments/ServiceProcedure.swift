@@ -51,7 +51,7 @@ public struct ServiceProcedure: Hashable, Sendable {
 
     public var isEmpty: Bool { self == ServiceProcedure(service: service) }
 
-    /// The procedure for a cluster that cannot store ``StoredFeature/fileReading``.
+    /// The procedure without the record of how its file was read.
     public var withoutFileReading: ServiceProcedure {
         var result = self
         (result.edition, result.appliesUserNamespace, result.variableNames) = ("", false, nil)
@@ -71,9 +71,6 @@ extension ServiceProcedure: StructMessage {
         try coder.field(5, "applies_user_namespace", &appliesUserNamespace)
         try coder.field(6, "variable_names", &variableNames)
         try coder.field(7, "applies_start_steps", &appliesStartSteps)
-        coder.uses(.startStep, if: appliesStartSteps)
-        coder.uses(.fileReading, if: !edition.isEmpty || appliesUserNamespace || variableNames != nil)
-        coder.uses(.deployment, if: true)
     }
 }
 

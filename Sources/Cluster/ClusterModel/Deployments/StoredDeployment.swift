@@ -286,10 +286,7 @@ extension StoredDeployment: StructMessage {
         try coder.field(26, "retries", &retries)
         try coder.field(27, "files", &files)
         try coder.field(210, "is_of_image_update", &isOfImageUpdate)
-        coder.uses(.imageUpdate, if: isOfImageUpdate)
         try coder.field(211, "image", &image)
-        coder.uses(.imageProbation, if: !image.isEmpty)
-        coder.uses(.deployment, if: true)
     }
 }
 

@@ -63,7 +63,6 @@ extension WrittenFiles: StructMessage {
         try coder.map(3, "values", &values)
         try coder.field(4, "settings", &settings)
         try coder.field(5, "is_untrusted", &isUntrusted)
-        coder.uses(.keptFile, if: true)
     }
 }
 
@@ -85,6 +84,5 @@ extension FilesReference: StructMessage {
         try coder.field(3, "standing", &standing)
         try coder.list(4, "replaced_values", &replacedValues)
         try coder.field(5, "needs", &needs)
-        coder.uses(.keptFile, if: true)
     }
 }

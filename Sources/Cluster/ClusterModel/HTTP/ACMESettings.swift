@@ -96,10 +96,8 @@ extension ACMESettings: StructMessage {
         try coder.field(8, "account_key", &accountKey)
         try coder.field(9, "thumbprint", &thumbprint)
         try coder.field(10, "hook_alias", &hookAlias)
-        coder.uses(.hookAlias, if: hookAlias != .auto)
         try coder.field(11, "dns_provider", &dnsProvider.name)
         try coder.field(12, "dns_zone", &dnsProvider.zone)
         try coder.map(13, "dns_credentials", &dnsProvider.credentials)
-        coder.uses(.dnsProvider, if: dnsProvider != DNSProvider())
     }
 }

@@ -51,7 +51,5 @@ extension FrontDoor: StructMessage {
         try coder.field(5, "has_access_log", &hasAccessLog)
         try coder.list(6, "other_ports", &otherPorts)
         try coder.field(7, "dashboard", &dashboard)
-        coder.uses(.dashboardDoor, if: dashboard != nil)
-        coder.uses(.doorPort, if: !otherPorts.isEmpty)
     }
 }

@@ -154,8 +154,6 @@ extension DoorStatus: StructMessage {
         try coder.field(1, "is_serving", &isServing)
         try coder.field(2, "fault", &fault)
         try coder.list(3, "failing_routes", &failingRoutes)
-        coder.uses(.routeFault, if: !failingRoutes.isEmpty)
         try coder.list(4, "refusing_routes", &refusingRoutes)
-        coder.uses(.finding, if: !refusingRoutes.isEmpty)
     }
 }

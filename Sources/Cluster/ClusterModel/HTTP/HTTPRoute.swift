@@ -17,7 +17,7 @@ public struct HTTPRoute: Hashable, Sendable {
         case forwardAuthHeaders = "forward-auth-headers"
         case compress, sticky, redirects
 
-        /// Whether its label begins with ``HTTPRoute/optionLabel``, as those of all keys since 0.7.0 must.
+        /// Whether its label begins with ``HTTPRoute/optionLabel``.
         var isOption: Bool { [.compress, .sticky, .redirects].contains(self) }
     }
 
@@ -47,7 +47,7 @@ public struct HTTPRoute: Hashable, Sendable {
     }
 
     public static let label = OwnLabel.http.name
-    /// Replaces ``label`` for newer keys, because `swarmctl` up to 0.6.0 cannot read a service with an unknown key there.
+    /// Replaces ``label`` for the keys that have ``Key/isOption``.
     static let optionLabel = OwnLabel.httpOption.name
     /// Stands for the only TCP port that the image exposes.
     public static let exposedPort: UInt16 = 0
@@ -89,18 +89,12 @@ public struct HTTPRoute: Hashable, Sendable {
         OwnLabel.http.covers(name) || isOptionLabel(name)
     }
 
-    /// Whether the label is one of the guards that nodes before 0.5.0 do not know. They serve no route of its service.
+    /// Whether the label restricts who may use a route.
     public static func isAccessLabel(_ name: String) -> Bool {
         isLabel(name) && [Key.allow, .forwardAuth].contains { name.hasSuffix("." + $0.rawValue) }
     }
 
-    /// Whether the label needs ``StoredFeature/routeOption``. Older nodes would ignore it.
     public static func isOptionLabel(_ name: String) -> Bool { OwnLabel.httpOption.covers(name) }
-
-    /// Whether the label needs ``StoredFeature/backendTLS``. Older nodes would serve no route of its service.
-    public static func asksForTLS(_ label: (key: String, value: String)) -> Bool {
-        label.value == "https" && isLabel(label.key) && label.key.hasSuffix("." + Key.protocol.rawValue)
-    }
 
     /// - Parameter key: nil for the hosts.
     public static func label(_ key: Key?, ofRoute number: Int = 1) -> String {
@@ -116,7 +110,7 @@ public struct HTTPRoute: Hashable, Sendable {
         var routes: [HTTPRoute] = []
         for number in 1...ModelLimits.routesPerService where !unread.isEmpty {
             let own = ([nil] + Key.allCases).map { label($0, ofRoute: number) }.filter { unread.remove($0) != nil }
-            // An older client that removes a route leaves its options behind.
+            // A stored spec may have the options of a route that was removed.
             if !own.allSatisfy(isOptionLabel) { routes.append(try HTTPRoute(number, labels)) }
         }
         guard let unknown = unread.min() else { return routes }

@@ -63,6 +63,5 @@ extension HostCertificate: StructMessage {
         try coder.field(15, "order_key", &orderKey)
         try coder.field(16, "dns_value", &dnsValue)
         try coder.field(17, "cause", &statedCause)
-        coder.uses(.frontDoor, if: true)
     }
 }

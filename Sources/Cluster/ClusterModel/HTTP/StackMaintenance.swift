@@ -33,6 +33,5 @@ extension StackMaintenance: StructMessage {
         try coder.field(1, "since", &since)
         try coder.field(2, "page", &page)
         try coder.list(3, "allowed", &allowed)
-        coder.uses(.maintenance, if: true)
     }
 }

@@ -9,8 +9,6 @@ public struct CronExpression: Hashable, Sendable {
 
     /// The original text.
     public let text: String
-    /// Whether it has a spelling of ``StoredFeature/scheduleSyntax``.
-    private let hasNewerSyntax: Bool
     // Bit sets, one bit per value.
     private let minutes: UInt64
     private let hours: UInt64
@@ -36,15 +34,11 @@ public struct CronExpression: Hashable, Sendable {
             )
         }
         var sets: [UInt64] = []
-        var isNewer = written != text && CronExpression.shorthands[text] == nil
         for (part, field) in zip(parts, CronField.all) {
             do throws(Failure) {
-                let values = try field.values(of: part)
-                sets.append(values.set)
-                isNewer = isNewer || values.hasNewerSyntax
+                sets.append(try field.values(of: part))
             } catch { throw Failure(.invalidArgument, "\"\(text)\" is not a schedule: \(error.message)") }
         }
-        hasNewerSyntax = isNewer
         minutes = sets[0]
         hours = sets[1]
         days = sets[2]
@@ -55,11 +49,6 @@ public struct CronExpression: Hashable, Sendable {
         guard nextMinute(behind: 0) != nil else {
             throw Failure(.invalidArgument, "\"\(text)\" is not a schedule: there is no such day")
         }
-    }
-
-    /// Whether a label's value is a schedule that versions before 0.6.0 cannot read, and would ignore.
-    static func hasNewerSyntax(_ text: String?) -> Bool {
-        text.flatMap { try? CronExpression($0) }?.hasNewerSyntax == true
     }
 
     // MARK: Time

@@ -2,12 +2,6 @@ import Primitives
 
 /// One of the five fields of a ``CronExpression``, and its parser.
 struct CronField {
-    struct Values {
-        /// One bit per value.
-        var set: UInt64 = 0
-        /// Whether the text has a spelling of ``StoredFeature/scheduleSyntax``.
-        var hasNewerSyntax = false
-    }
 
     private enum Kind { case day, weekday, other }
 
@@ -36,12 +30,12 @@ struct CronField {
     /// The number of different values, which is also the longest step.
     private var length: Int { kind == .weekday ? range.count - 1 : range.count }
 
-    func values(of text: Substring) throws(Failure) -> Values {
-        var values = Values()
+    func values(of text: Substring) throws(Failure) -> UInt64 {
+        var values: UInt64 = 0
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {
             let halves = item.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
             guard let step = halves.count == 2 ? Int(halves[1]) : 1, step > 0,
-                let span = span(of: halves[0], hasStep: halves.count == 2, &values)
+                let span = span(of: halves[0], hasStep: halves.count == 2)
             else {
                 throw refusal(
                     of: item,
@@ -51,8 +45,7 @@ struct CronField {
             guard step <= length else {
                 throw refusal(of: item, ": a step starts again after \(range.upperBound), so it is at most \(length)")
             }
-            if step > range.upperBound { values.hasNewerSyntax = true }
-            for value in stride(from: span.lowerBound, through: span.upperBound, by: step) { values.set |= 1 << value }
+            for value in stride(from: span.lowerBound, through: span.upperBound, by: step) { values |= 1 << value }
         }
         return values
     }
@@ -61,27 +54,19 @@ struct CronField {
         Failure(.invalidArgument, "\"\(item)\" is not a valid \(name)\(reason)")
     }
 
-    private func span(of text: Substring, hasStep: Bool, _ values: inout Values) -> ClosedRange<Int>? {
-        if text == "*" { return range }
-        if text == "?", kind != .other {
-            values.hasNewerSyntax = true
-            return range
-        }
+    private func span(of text: Substring, hasStep: Bool) -> ClosedRange<Int>? {
+        if text == "*" || text == "?" && kind != .other { return range }
         let ends = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
-        guard let first = number(ends[0], &values), var last = number(ends[ends.count - 1], &values) else { return nil }
+        guard let first = number(ends[0]), var last = number(ends[ends.count - 1]) else { return nil }
         // `5/15` runs from 5 to the end of the range, and so does `fri-sun`.
         if ends.count == 1 && hasStep { last = range.upperBound }
-        if kind == .weekday && last == 0 && first > 0 {
-            last = range.upperBound
-            values.hasNewerSyntax = true
-        }
+        if kind == .weekday && last == 0 && first > 0 { last = range.upperBound }
         return first <= last ? first...last : nil
     }
 
-    private func number(_ text: Substring, _ values: inout Values) -> Int? {
+    private func number(_ text: Substring) -> Int? {
         let word = text.lowercased()
         if let index = names.firstIndex(where: { $0 == word || $0.prefix(3) == word }) {
-            if word.count > 3 { values.hasNewerSyntax = true }
             return range.lowerBound + index
         }
         guard word.utf8.allSatisfy({ (48...57).contains($0) }), let number = Int(word) else { return nil }

@@ -34,8 +34,6 @@ extension JobStatus: StructMessage {
         try coder.field(3, "obstacle", &obstacle)
         try coder.field(4, "setback", &setback)
         try coder.field(5, "lease", &lease)
-        coder.uses(.commandLease, if: lease != nil)
-        coder.uses(.jobTimeout, if: setback != nil)
     }
 }
 

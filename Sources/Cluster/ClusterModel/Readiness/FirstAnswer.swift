@@ -2,7 +2,7 @@ import Primitives
 
 /// The request that a new task without a readiness probe must answer with a status below 500 before it gets clients.
 ///
-/// It is a label of the container, so it reaches the nodes with the task, and those before 0.7.0 ignore it.
+/// It is a label of the container, so it reaches the nodes with the task.
 public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public static let label = OwnLabel.firstAnswer.name
     /// The edition's label of a service without a route: an update fails if it loses the visitors of a published port.

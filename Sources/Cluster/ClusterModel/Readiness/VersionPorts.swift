@@ -37,10 +37,8 @@ extension VersionPorts: StructMessage {
         try coder.list(2, "ports", &ports)
         try coder.field(3, "has_entry_port", &hasEntryPort)
         try coder.list(4, "unused_entry_ports", &unusedEntryPorts)
-        coder.uses(.listeningPort, if: true)
         try coder.list(5, "admitted_addresses", &admittedAddresses)
         try coder.field(6, "is_rolled_back", &isRolledBack)
-        coder.uses(.finding, if: !admittedAddresses.isEmpty || isRolledBack)
     }
 }
 

@@ -55,7 +55,6 @@ extension StackSource: StructMessage {
         try coder.list(13, "skipped_previews", &skippedPreviews)
         try coder.field(14, "pending_notice", &pendingNotice)
         try coder.field(15, "awaits_poll", &awaitsPoll)
-        coder.uses(.commitReview, if: awaitsPoll)
     }
 }
 
@@ -119,8 +118,6 @@ extension FollowedRepository: StructMessage {
         try coder.map(15, "preview_variables", &previewVariables)
         try coder.list(16, "preview_secrets", &previewSecrets)
         try coder.field(17, "edition", &edition)
-        coder.uses(.sourceEdition, if: !edition.isEmpty)
-        coder.uses(.commitReview, if: !previewVariables.isEmpty || !previewSecrets.isEmpty)
     }
 }
 
@@ -181,7 +178,6 @@ extension SourceDeployment: StructMessage {
         try coder.list(14, "warnings", &warnings)
         try coder.field(15, "approved_by", &approvedBy)
         try coder.field(16, "inputs", &inputs)
-        coder.uses(.commitReview, if: !warnings.isEmpty || !approvedBy.isEmpty || inputs != nil)
     }
 }
 

@@ -42,7 +42,6 @@ extension AwaitedData: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.list(1, "volumes", &volumes)
         try coder.field(2, "is_kit_unread", &isKitUnread)
-        coder.uses(.awaitedData, if: true)
     }
 }
 

@@ -109,7 +109,5 @@ extension BackupStatus: StructMessage {
         try coder.field(3, "fault", &fault)
         try coder.field(4, "keep_fault", &keepFault)
         try coder.field(5, "quoted_bytes", &quotedBytes)
-        coder.uses(.volumeProtection, if: !keepFault.isEmpty)
-        coder.uses(.quote, if: quotedBytes != 0)
     }
 }

@@ -56,10 +56,8 @@ extension BoundFolder: StructMessage {
         try coder.field(10, "moved_at", &movedAt)
         try coder.field(11, "came_from", &cameFrom)
         try coder.field(12, "is_superseded", &isSuperseded)
-        coder.uses(.boundFolder, if: true)
-        coder.uses(.folderSwitch, if: !cameFrom.isEmpty || isSuperseded)
         try coder.field(13, "has_writes", &hasWrites)
-        coder.uses(.folderWrite, if: hasWrites)
+        coder.isNew(if: hasWrites)
     }
 }
 

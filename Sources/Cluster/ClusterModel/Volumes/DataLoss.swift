@@ -26,9 +26,7 @@ extension DataLoss: StructMessage {
         try coder.field(3, "hostname", &hostname)
         try coder.field(4, "time", &time)
         try coder.field(5, "is_folder", &isFolder)
-        coder.uses(.boundFolder, if: isFolder)
         try coder.field(6, "data_time", &dataTime)
-        coder.uses(.takeoverLoss, if: dataTime != nil)
-        coder.uses(.storedVolume, if: true)
+        coder.isNew(if: dataTime != nil)
     }
 }

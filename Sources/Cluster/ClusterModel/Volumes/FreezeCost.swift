@@ -22,6 +22,5 @@ extension FreezeCost: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "duration", &duration)
         try coder.field(2, "reads_whole_files", &readsWholeFiles)
-        coder.uses(.refreshCount, if: true)
     }
 }

@@ -31,7 +31,7 @@ extension KitScope: StructMessage {
         try coder.list(3, "excluded", &excluded)
         try coder.list(4, "surveys", &surveys)
         try coder.field(5, "saves_absolute_binds", &savesAbsoluteBinds)
-        coder.uses(.absoluteBinds, if: savesAbsoluteBinds)
+        coder.isNew(if: savesAbsoluteBinds)
     }
 }
 
@@ -130,7 +130,7 @@ extension SurveyedContainer: StructMessage {
         try coder.list(4, "read_only", &readOnly)
         try coder.list(5, "databases", &databases)
         try coder.field(6, "is_removed_at_end", &isRemovedAtEnd)
-        coder.uses(.absoluteBinds, if: isRemovedAtEnd)
+        coder.isNew(if: isRemovedAtEnd)
     }
 }
 

@@ -18,7 +18,6 @@ extension MissingImage: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "name", &name)
         try coder.field(2, "fault", &fault)
-        coder.uses(.volumeProtection, if: true)
     }
 }
 

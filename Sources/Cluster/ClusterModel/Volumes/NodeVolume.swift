@@ -18,7 +18,7 @@ public struct NodeVolume: Hashable, Sendable {
     public var transferFault: String
     /// Nil if the node has never backed it up and has no order to.
     public var backup: BackupStatus?
-    /// Nil if the volume is mounted, if a copy's source has sent no identity, and while any node is older than 0.5.0.
+    /// Nil if the volume is mounted, if a copy's source has sent no identity, and in reports from before 0.5.0.
     public var data: VolumeData?
     /// Set while the node has an order to send the volume.
     public var sender: SenderStatus?
@@ -26,7 +26,7 @@ public struct NodeVolume: Hashable, Sendable {
     public var freezeCost: FreezeCost?
     /// Set for a standby copy only.
     public var missingImage: MissingImage?
-    /// The stack in the volume's labels; empty if there is none, and while any node is older than 0.5.0.
+    /// The stack in the volume's labels; empty if there is none.
     public var stack = ""
 
     public init(

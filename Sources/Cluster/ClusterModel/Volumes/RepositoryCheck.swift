@@ -27,6 +27,5 @@ extension RepositoryCheck: StructMessage {
         try coder.field(2, "passes", &passes)
         try coder.field(3, "fault", &fault)
         try coder.field(4, "damage", &damage)
-        coder.uses(.volumeProtection, if: true)
     }
 }

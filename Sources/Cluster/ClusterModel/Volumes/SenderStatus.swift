@@ -27,6 +27,5 @@ extension SenderStatus: StructMessage {
         try coder.field(2, "overdue_at", &overdueAt)
         try coder.field(3, "idle_since", &idleSince)
         try coder.field(4, "has_ended", &hasEnded)
-        coder.uses(.volumeIdentity, if: true)
     }
 }

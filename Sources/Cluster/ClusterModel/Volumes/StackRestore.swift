@@ -58,7 +58,6 @@ extension StackRestore: StructMessage {
         try coder.field(6, "position", &position)
         try coder.field(7, "since", &since)
         try coder.field(8, "fault", &fault)
-        coder.uses(.stackRestore, if: true)
     }
 }
 

@@ -61,7 +61,6 @@ extension StoredVolume: StructMessage {
         try coder.field(11, "backed_up_at", &backedUpAt)
         try coder.list(12, "passed_over", &passedOver)
         try coder.field(13, "folder", &folder)
-        coder.uses(.storedVolume, if: true)
     }
 }
 

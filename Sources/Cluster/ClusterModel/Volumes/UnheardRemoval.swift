@@ -22,6 +22,5 @@ extension UnheardRemoval: StructMessage {
         try coder.field(2, "restored_at", &restoredAt)
         try coder.field(3, "time", &time)
         try coder.list(4, "services", &services)
-        coder.uses(.unheardRemoval, if: true)
     }
 }

@@ -78,7 +78,6 @@ extension VolumeBinding.Restore: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "time", &time)
         try coder.list(2, "known", &known)
-        coder.uses(.storedVolume, if: true)
     }
 }
 

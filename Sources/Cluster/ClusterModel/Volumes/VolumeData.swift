@@ -47,8 +47,7 @@ extension VolumeData: StructMessage {
         try coder.field(4, "target", &target)
         try coder.field(5, "aside_of", &asideOf)
         try coder.field(20, "is_being_filled", &isBeingFilled)
-        coder.uses(.refreshCount, if: isBeingFilled)
         try coder.field(21, "expires_at", &expiresAt)
-        coder.uses(.oldCopy, if: expiresAt != nil)
+        coder.isNew(if: expiresAt != nil)
     }
 }

@@ -59,6 +59,5 @@ extension VolumeIdentity: StructMessage {
         try coder.field(1, "lineage", &lineage)
         try coder.field(2, "generation", &generation)
         try coder.list(3, "handovers", &handovers)
-        coder.uses(.volumeIdentity, if: true)
     }
 }

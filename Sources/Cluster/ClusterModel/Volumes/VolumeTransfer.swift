@@ -77,7 +77,7 @@ public struct VolumeTransfer: Hashable, Sendable {
     public var quotedBytes: UInt16 = 0
     /// After a takeover: the moment that the target's data shows.
     public var dataTime: Timestamp?
-    /// The source's last report while it had the volumes. Nil at first, and while any node is older than 0.5.0.
+    /// The source's last report while it had the volumes. Nil at first, and in transfers from before 0.5.0.
     public var sender: SenderStatus?
     /// If cancelled: the target does not delete its copy yet, and a later transfer may use it as its base.
     public var keepsCopy = false
@@ -131,9 +131,7 @@ extension VolumeTransfer: StructMessage {
         try coder.field(23, "cause", &statedCause)
         try coder.field(24, "quoted_bytes", &quotedBytes)
         try coder.field(25, "may_lack_writes", &mayLackWrites)
-        coder.uses(.takeoverLoss, if: mayLackWrites)
-        coder.uses(.volumeIdentity, if: keepsCopy || keptAs != nil)
-        coder.uses(.quote, if: statedCause != nil || quotedBytes != 0)
+        coder.isNew(if: mayLackWrites)
     }
 }
 
@@ -194,7 +192,5 @@ extension VolumeCopy: StructMessage {
         try coder.field(20, "last_of_run", &lastOfRun)
         try coder.field(21, "refreshes", &refreshes)
         try coder.field(22, "reverted_from", &revertedFrom)
-        coder.uses(.refreshCount, if: refreshes != 0 || revertedFrom != 0)
-        coder.uses(.volumeIdentity, if: lastOfRun != 0)
     }
 }

@@ -473,8 +473,6 @@ extension Node {
         var peer = OverlayPeer(node: id, key: description.overlayKey, endpoint: description.overlayEndpoint)
         peer.hostname = description.hostname
         peer.isUnheard = description.restoredAt != nil
-        peer.hasFixedRoute = hasFixedRoutes
-        if peer.hasFixedRoute { return peer }
         peer.fallbackEndpoints = Array(overlayEndpoints.dropFirst())
         peer.isRelay = manager != nil
         return peer

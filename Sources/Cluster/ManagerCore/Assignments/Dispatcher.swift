@@ -42,15 +42,11 @@ public struct Dispatcher: Sendable {
         var protections: Protections?
         var routes = NodeRoutes()
         var marks = SessionMarks()
-        /// Whether the agent acknowledges messages on request.
-        var answers = false
         /// The last message with orders for an entry node's front door, until the agent acknowledges it.
         var doorSequence: UInt64?
         /// The latest request of ``ViewSurvey`` that was sent, and its message until the agent acknowledges that.
         var viewRequest: UInt64 = 0
         var viewSequence: UInt64?
-        /// Whether service endpoints are sent. An agent of version 0.1 drops the session when it gets an unknown item.
-        var knowsServices = true
         /// The status and description written at registration, which may not be committed yet.
         var registration: (status: NodeStatus, description: NodeDescription)?
 
@@ -135,12 +131,9 @@ public struct Dispatcher: Sendable {
     /// Registers an agent: sends its complete assignments and marks its node ready, unless another machine holds the
     /// node's identity.
     ///
-    /// - Parameters:
-    ///   - answers: whether the agent acknowledges messages on request; older agents do not.
-    ///   - held: the shared assignments that the agent has.
+    /// - Parameter held: the shared assignments that the agent has.
     public mutating func onRegister(
-        _ id: SessionID, node: NodeID, marks: SessionMarks = SessionMarks(), answers: Bool = false,
-        held: [ViewDigest] = [],
+        _ id: SessionID, node: NodeID, marks: SessionMarks = SessionMarks(), held: [ViewDigest] = [],
         description: NodeDescription, address: String, tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let stored = tables.nodes[node] else {
@@ -156,10 +149,6 @@ public struct Dispatcher: Sendable {
         let first = Duration.seconds(AssignmentLimits.firstHeartbeatSeconds)
         if first > session.period { session.earlier = (first, AssignmentLimits.heartbeatsByOldPeriod) }
         session.marks = marks
-        session.answers = answers
-        session.knowsServices =
-            EngineVersion(description.engineVersion).map { $0 >= StoredFeature.virtualIP.since } ?? true
-        if !answers { withdrawals.forget(node) }
         var status = stored.status
         if status.state != .ready { status.since = wallClock }
         status.state = .ready
@@ -190,9 +179,7 @@ public struct Dispatcher: Sendable {
     private func formerHostnames(of node: Node, nowCalled hostname: String, _ tables: ClusterTables) -> [String] {
         guard let known = node.description else { return [] }
         return (known.formerHostnames + [known.hostname]).filter { name in
-            guard name.lowercased() != hostname.lowercased(),
-                StoredFeature.refusal(of: [.formerHostname], in: tables) == nil
-            else { return false }
+            guard name.lowercased() != hostname.lowercased() else { return false }
             let isTaken = tables.nodes.sorted.contains { other in
                 let registered = sessionOfNode[other.id].flatMap { sessions[$0]?.registration?.description.hostname }
                 let present = registered ?? (other.status.state == .down ? "" : other.hostname)
@@ -238,7 +225,6 @@ public struct Dispatcher: Sendable {
             var status = node.status
             status.message = "a second machine with \(CauseText.sharedIdentity), at \(address), is kept out"
             status.cause = .sharedIdentity
-            status = status.storable(in: tables)
             let write = Directive.write([.observeNode(node.id, status, nil)])
             return [.fence(id, reason: reason)] + (status == node.status ? [] : [write])
         }
@@ -256,14 +242,18 @@ public struct Dispatcher: Sendable {
         assertSound(node)
     }
 
+    /// Drops all sessions, and returns them. Their nodes keep their heartbeat deadlines.
+    mutating func disconnectAll() -> [SessionID] {
+        let all = sessions.keys.sorted()
+        for id in all { onDisconnect(id) }
+        return all
+    }
+
     /// Records the volumes that a node reports.
     public mutating func onVolumes(
         _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], of node: NodeID, tables: ClusterTables
     ) -> [Directive] {
-        describe(node, tables) { description in
-            description.setVolumes(volumes)
-            description.removedVolumes = removed
-        }
+        describe(node, tables) { $0.setVolumes(volumes, removed: removed, after: tables.nodes[node]) }
     }
 
     mutating func onBackups(_ report: NodeBackups, of node: NodeID, tables: ClusterTables) -> [Directive] {
@@ -352,9 +342,7 @@ public struct Dispatcher: Sendable {
             // task as lost.
             let endsAgain = task.status.state.isTerminal && report.status.state != task.status.state
             if endsAgain, !isMutant("LOST_END_REPORTED_AGAIN") { return nil }
-            return (
-                report.task, report.status.bounded.storableReport(in: tables).timed(behind: task.status, now: wallClock)
-            )
+            return (report.task, report.status.bounded.timed(behind: task.status, now: wallClock))
         }
         return stride(from: 0, to: own.count, by: AssignmentLimits.statusesPerTransaction).map { start in
             let end = min(start + AssignmentLimits.statusesPerTransaction, own.count)
@@ -390,14 +378,15 @@ public struct Dispatcher: Sendable {
     ///
     /// - Returns: also the services for which the node should stay.
     func onHandover(_ id: SessionID, tables: ClusterTables, wallClock: Timestamp) -> ([Directive], awaited: [String]) {
-        guard let node = sessions[id].flatMap({ tables.nodes[$0.node] }), node.status.state == .ready,
-            let cause = Cause(NodeCause.shutDown).storable(in: tables)
+        guard let node = sessions[id].flatMap({ tables.nodes[$0.node] }), node.status.state == .ready
         else { return ([], []) }
         var handover = ShutdownHandover(of: node, tables, now: wallClock)
         let awaited = handover.awaitedServices()
         if awaited.isEmpty || node.isHandingOver { return ([], awaited) }
         var status = node.status
-        (status.message, status.statedCause, status.since) = ("the node is shutting down", cause, wallClock)
+        (status.message, status.statedCause, status.since) = (
+            "the node is shutting down", Cause(NodeCause.shutDown), wallClock
+        )
         return ([.write([.observeNode(node.id, status, nil)])], awaited)
     }
 
@@ -422,7 +411,7 @@ public struct Dispatcher: Sendable {
         guard var status = tables.nodes[node]?.status, status.state != .down else { return directives }
         status.state = .down
         status.message = "the node \(farewell.rawValue)"
-        status.statedCause = farewell == .shutsDown ? Cause(NodeCause.shutDown).storable(in: tables) : nil
+        status.statedCause = farewell == .shutsDown ? Cause(NodeCause.shutDown) : nil
         status.since = wallClock
         directives.append(.write([.observeNode(node, status, nil)]))
         return directives
@@ -512,7 +501,6 @@ public struct Dispatcher: Sendable {
             status.state = .down
             status.message = "heartbeat failure: nothing heard for \(silence)"
             status.cause = .heartbeatFailure
-            status = status.storable(in: tables)
             status.since = wallClock
             directives.append(.write([.observeNode(node, status, nil)]))
         }
@@ -665,10 +653,9 @@ extension Dispatcher {
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest
         session.protections = tables.cluster?.protections
-        let (items, kept) = shared.complete(
-            own, in: session.own.networks, node: session.node, held: held, withServices: session.knowsServices)
+        let (items, kept) = shared.complete(own, in: session.own.networks, node: session.node, held: held)
         let directives = messages(
-            .complete, tables.withPlaces(items), [], removed: shared.removedNodes, kept: kept, isAsked: session.answers,
+            .complete, tables.withPlaces(items), [], removed: shared.removedNodes, kept: kept, isAsked: true,
             &session, id)
         sessions[id] = session
         return directives
@@ -680,8 +667,7 @@ extension Dispatcher {
     ) -> [Directive] {
         guard var session = sessions[id], let shared else { return [] }
         let networks = session.own.networks
-        var (updates, removals) = shared.step(
-            delta, from: own.networks, to: networks, node: session.node, withServices: session.knowsServices)
+        var (updates, removals) = shared.step(delta, from: own.networks, to: networks, node: session.node)
         updates += own.updates
         removals += own.removals
         let role = tables.nodes[session.node]?.wantedRole
@@ -691,7 +677,7 @@ extension Dispatcher {
         // Ask even if nothing changed: earlier messages, which needed no answer, may not have arrived.
         // A node that leaves a network hears of no later withdrawal there, so it acknowledges that it has left.
         let left = own.networks.subtracting(networks)
-        let isAsked = session.answers && (withdrawals.concern(networks) || !left.isEmpty)
+        let isAsked = withdrawals.concern(networks) || !left.isEmpty
         guard
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
                 || session.viewRequest != viewRequest
@@ -726,7 +712,7 @@ extension Dispatcher {
         kept: [ViewDigest] = [], left: Set<NetworkID> = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
         var changesDoor = false
-        if session.answers, door?.entries.contains(session.node) == true {
+        if door?.entries.contains(session.node) == true {
             for case .http in updates.lazy.map(\.item) { changesDoor = true }
             for case .http in removals { changesDoor = true }
         }

@@ -1,4 +1,5 @@
 import ClusterModel
+import ClusterState
 import Primitives
 
 extension TaskStatus {
@@ -72,43 +73,53 @@ extension [NodeCondition] {
     }
 }
 
-extension [Change] {
-    /// The reports without the fields of the newest version that they use.
-    var forOlderNodes: [Change] {
-        let older = map { change -> Change in
-            if case .observeTask(let id, var status) = change {
-                status.quotedBytes = 0
-                status.container?.removeFindings()
-                status.container?.writtenBinds = []
-                return .observeTask(id, status)
-            }
-            guard case .observeNode(let id, let status, var description?) = change else { return change }
-            description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
-            description.conditions = []
-            description.routes = nil
-            description.frontDoor.refusingRoutes = []
-            description.backups = nil
-            description.otherAddresses = []
-            description.formerHostnames = []
-            return .observeNode(id, status, description)
+extension DoorStatus {
+    /// The status cut to what fits in the log, and without the routes of unknown services.
+    func bounded(in tables: ClusterTables) -> DoorStatus {
+        var status = DoorStatus(isServing: isServing, fault: fault.cut(to: AssignmentLimits.statusTextBytes))
+        status.failingRoutes = failingRoutes.prefix(RouteFault.limit).filter {
+            tables.service(named: $0.service) != nil
         }
-        return older != self ? older : map(\.forOlderNodes)
+        status.refusingRoutes = refusingRoutes.prefix(RouteFault.limit).filter {
+            tables.service(named: $0.service) != nil
+        }
+        return status
+    }
+}
+
+extension NodeDescription {
+    /// Sets the reported volumes, cut to what fits in the log. A copy inherits from its stored report.
+    mutating func setVolumes(_ reported: [NodeVolume]?, removed: [VolumeIdentity], after stored: Node?) {
+        let former = stored?.description?.volumes ?? []
+        setVolumes(reported?.bounded.map { $0.copy == nil ? $0 : $0.succeeding(former.named($0.name)) })
+        removedVolumes = reported == nil ? [] : removed.suffix(ModelLimits.removedVolumesPerNode)
+    }
+
+    /// A registering node's description, as it is stored.
+    func bounded(for node: NodeID, in tables: ClusterTables) -> NodeDescription {
+        let stored = tables.nodes[node]
+        var description = self
+        description.setVolumes(volumes, removed: removedVolumes, after: stored)
+        description.frontDoor = frontDoor.bounded(in: tables)
+        description.routes = routes?.bounded
+        // A daemon that has just started has not measured yet, so only heartbeats change the conditions.
+        description.conditions = stored?.description?.conditions ?? []
+        description.backups = stored?.description?.backups
+        return description
     }
 }
 
 extension Change {
-    /// The report as nodes before 0.5.0 can read it.
-    var forOlderNodes: Change {
+    /// The report without the fields that the last release cannot read.
+    var forLastRelease: Change {
         switch self {
         case .observeTask(let id, var status):
-            status.cause = nil
-            status.container?.listeningPorts = []
+            // For 0.9.0: it knows no writes to binds.
+            status.container?.writtenBinds = []
             return .observeTask(id, status)
-        case .observeNode(let id, var status, var description):
-            status.cause = nil
-            let volumes = description?.volumes?.map(\.forOlderNodes)
-            description?.volumes = volumes
-            description?.removedVolumes = []
+        case .observeNode(let id, let status, var description):
+            // For 0.9.0: it knows no old copies.
+            description?.oldCopies = []
             return .observeNode(id, status, description)
         case .create, .update, .delete: return self
         }

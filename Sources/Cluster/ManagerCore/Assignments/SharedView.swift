@@ -187,13 +187,13 @@ struct SharedView: Sendable {
     ///
     /// - Parameter own: the node's own items, which include its networks.
     func complete(
-        _ own: [MeasuredItem], in networks: Set<NetworkID>, node: NodeID, held: [ViewDigest], withServices: Bool
+        _ own: [MeasuredItem], in networks: Set<NetworkID>, node: NodeID, held: [ViewDigest]
     ) -> (items: [MeasuredItem], kept: [ViewDigest]) {
         let held = Set(held)
         var (items, kept, missing): ([MeasuredItem], [ViewDigest], Set<NetworkID>) = ([], [], networks)
         for item in own {
             if case .network(let id) = item.item.key {
-                let members = (endpoints.digests[id] ?? 0) &+ (withServices ? services.digests[id] ?? 0 : 0)
+                let members = (endpoints.digests[id] ?? 0) &+ (services.digests[id] ?? 0)
                 let digest = ViewDigest(.network(id), value: item.digest &+ members)
                 if held.contains(digest) {
                     kept.append(digest)
@@ -204,7 +204,7 @@ struct SharedView: Sendable {
             items.append(item)
         }
         items += endpoints.step(.init(), from: [], to: missing).updates
-        if withServices { items += services.step(.init(), from: [], to: missing).updates }
+        items += services.step(.init(), from: [], to: missing).updates
         let digest = ViewDigest(.peers, value: peerDigest &- (peers[node]?.digest ?? 0))
         if held.contains(digest) { kept.append(digest) } else { items += peers(of: node) }
         return (items, kept.sorted { $0.part < $1.part })
@@ -214,10 +214,10 @@ struct SharedView: Sendable {
 
     /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
-        _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>, node: NodeID, withServices: Bool
+        _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>, node: NodeID
     ) -> (updates: [MeasuredItem], removals: [AssignmentKey]) {
         let tasks = endpoints.step(delta.endpoints, from: before, to: after)
-        let names = services.step(delta.services, from: withServices ? before : [], to: withServices ? after : [])
+        let names = services.step(delta.services, from: before, to: after)
         var updates = tasks.updates + names.updates
         var removals = tasks.removals.map { AssignmentKey.endpoint($0.network, $0.owner) }
         removals += names.removals.map { .service($0.network, $0.owner) }

@@ -36,7 +36,8 @@ public struct LeaderDuties: Sendable {
     private var underWay: [Change] = []
     private var underlays: UnderlaySurvey
     private var routes: RouteSurvey
-    private var withheld = WithheldFacts()
+    /// Whether reports are stored without their new fields, because the format has not been raised.
+    private var stripsReports: Bool = false
     /// Task resource usage that nodes have reported since the last pass.
     private var usage: [NodeID: [TaskUsage]] = [:]
     /// The latest question that each node has answered since the last pass.
@@ -66,7 +67,8 @@ public struct LeaderDuties: Sendable {
 
     /// - Parameter tables: the initial state; the caller must report every later change.
     public mutating func begin(_ tables: ClusterTables, now: Instant) -> [Directive] {
-        follow(dispatcher.onLeadership(tables, now: now))
+        stripsReports = !tables.isUpgraded
+        return follow(dispatcher.onLeadership(tables, now: now))
     }
 
     /// Ends the leadership; nothing is written afterwards.
@@ -94,18 +96,12 @@ public struct LeaderDuties: Sendable {
         var directives = onChanges(changes, tables)
         observations.turn(at: now)
         directives += follow(dispatcher.onTick(tables: tables, now: now, wallClock: wallClock))
-        for id in withheld.takeDue(tables) {
-            // These agents reconnect immediately and send their full node description.
-            directives.append(
-                .end(id, reason: "the cluster now supports this node's full description: reconnect to send it"))
-            dispatcher.onDisconnect(id)
-        }
-        for (node, volumes) in withheld.takeVolumes(tables) {
-            directives += follow(
-                dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
-        }
-        for (node, conditions) in withheld.takeConditions(tables) {
-            directives += follow(dispatcher.onConditions(conditions, of: node, tables: tables, wallClock: wallClock))
+        if stripsReports, tables.isUpgraded {
+            stripsReports = false
+            // The agents reconnect immediately, and report everything again.
+            directives += dispatcher.disconnectAll().map {
+                .end($0, reason: "all nodes are upgraded: reconnect to report in full")
+            }
         }
         let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
         directives += settleRoutes(tables)
@@ -218,21 +214,15 @@ public struct LeaderDuties: Sendable {
     ///
     /// - Parameters:
     ///   - id: a result of ``newSession()``.
-    ///   - answers: whether the agent acknowledges messages on request.
     ///   - held: the shared assignments that the agent has.
     public mutating func onRegister(
-        _ id: SessionID, node: NodeID, marks: SessionMarks, answers: Bool, held: [ViewDigest] = [],
-        description: NodeDescription,
+        _ id: SessionID, node: NodeID, marks: SessionMarks, held: [ViewDigest] = [], description: NodeDescription,
         address: String, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
-        var description = description
-        let reported = description.routes
-        description.routes = RouteSurvey.storable(reported, in: tables)
         let asked = dispatcher.onRegister(
-            id, node: node, marks: marks, answers: answers, held: held,
-            description: withheld.readable(description, of: node, in: id, tables), address: address, tables: tables,
-            now: now, wallClock: wallClock)
-        if let reported { onRoutes(id, reported) }
+            id, node: node, marks: marks, held: held, description: description.bounded(for: node, in: tables),
+            address: address, tables: tables, now: now, wallClock: wallClock)
+        if let reported = description.routes { onRoutes(id, reported) }
         return follow(news(in: asked, tables))
     }
 
@@ -264,24 +254,19 @@ public struct LeaderDuties: Sendable {
     public mutating func onVolumes(
         _ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], _ tables: ClusterTables
     ) -> [Directive] {
-        let report = WithheldFacts.Volumes(present: volumes, removed: removed)
-        guard let node = dispatcher.node(of: id), let volumes = withheld.readable(report, of: node, tables) else {
-            return []
-        }
-        return follow(dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
+        guard let node = dispatcher.node(of: id) else { return [] }
+        return follow(dispatcher.onVolumes(volumes, removed: removed, of: node, tables: tables))
     }
 
     /// Records the state of a node's front door.
     public mutating func onDoorStatus(_ id: SessionID, _ status: DoorStatus, _ tables: ClusterTables) -> [Directive] {
         guard let node = dispatcher.node(of: id) else { return [] }
-        return follow(dispatcher.onDoorStatus(withheld.readable(status, tables), of: node, tables: tables))
+        return follow(dispatcher.onDoorStatus(status.bounded(in: tables), of: node, tables: tables))
     }
 
-    /// Records a node's backups. While a node is older, there is no kit, and the rest of the report is only advice.
+    /// Records a node's backups.
     public mutating func onBackups(_ id: SessionID, _ report: NodeBackups, _ tables: ClusterTables) -> [Directive] {
-        guard let node = dispatcher.node(of: id),
-            report == .blank || StoredFeature.refusal(of: [.recoveryKit], in: tables) == nil
-        else { return [] }
+        guard let node = dispatcher.node(of: id) else { return [] }
         return follow(dispatcher.onBackups(report, of: node, tables: tables))
     }
 
@@ -290,8 +275,7 @@ public struct LeaderDuties: Sendable {
         _ id: SessionID, _ conditions: [NodeCondition], _ tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
         guard let node = dispatcher.node(of: id) else { return [] }
-        let readable = withheld.readable(conditions: conditions.bounded, of: node, tables)
-        return follow(dispatcher.onConditions(readable, of: node, tables: tables, wallClock: wallClock))
+        return follow(dispatcher.onConditions(conditions.bounded, of: node, tables: tables, wallClock: wallClock))
     }
 
     /// The questions for round trips that handovers wait for. Call it at the end of each pass.
@@ -326,7 +310,6 @@ public struct LeaderDuties: Sendable {
     public mutating func onStatuses(
         _ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)], _ tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
-        let statuses = withheld.readable(statuses, in: id, tables)
         let asked = dispatcher.onStatuses(id, statuses, tables: tables, wallClock: wallClock)
         return follow(news(in: asked, tables), isAwaited: { tables.tasks[$0]?.awaitsPredecessor == true })
     }
@@ -335,8 +318,12 @@ public struct LeaderDuties: Sendable {
     private func news(in asked: [Dispatcher.Directive], _ tables: ClusterTables) -> [Dispatcher.Directive] {
         asked.map { directive in
             guard case .write(let changes) = directive else { return directive }
-            return .write(changes.filter { observations.isNews($0, tables) && !isSecondEnd($0) })
+            return .write(storable(changes).filter { observations.isNews($0, tables) && !isSecondEnd($0) })
         }
+    }
+
+    private func storable(_ reports: [Change]) -> [Change] {
+        stripsReports && !isMutant("NEW_FIELDS_REPORTED_EARLY") ? reports.map(\.forLastRelease) : reports
     }
 
     /// Whether a task is reported as failed while its end is being written: a power cut has lost the agent's record.
@@ -349,7 +336,6 @@ public struct LeaderDuties: Sendable {
     }
 
     public mutating func onDisconnect(_ id: SessionID) {
-        withheld.onDisconnect(id)
         dispatcher.onDisconnect(id)
     }
 
@@ -388,7 +374,7 @@ public struct LeaderDuties: Sendable {
             case .send(let id, let message): directives.append(.send(id, message))
             case .close(let id, let reason): directives.append(.end(id, reason: reason))
             case .fence(let id, let reason): directives.append(.fence(id, reason: reason))
-            case .write(let changes): observations.add(changes, isAwaited: isAwaited)
+            case .write(let changes): observations.add(storable(changes), isAwaited: isAwaited)
             }
         }
         guard !isWritingObservations, !observations.isEmpty, !hasEnded else { return directives }
@@ -462,9 +448,7 @@ public struct LeaderDuties: Sendable {
         if (refusal as? Failure)?.code == .invalidArgument {
             return observations.onRefused(underWay).map(RefusedReports.givenUp) ?? .nothingLost
         }
-        // An older node may have joined since the reports were queued.
-        let isUnreadable = (refusal as? Failure)?.code == .failedPrecondition
-        observations.putBack(isUnreadable ? underWay.forOlderNodes : underWay)
+        observations.putBack(underWay)
         return .comesAgain(after: LeaderLimits.reportRetry)
     }
 }

@@ -45,7 +45,7 @@ public struct CommittedEntries: Sendable {
                 outcomes.append(.success(index))
                 continue
             }
-            switch tables.apply(transaction, at: index, entryFormat: committed.entry.data.first) {
+            switch tables.apply(transaction, at: index) {
             case .success(let applied):
                 changes += applied
                 outcomes.append(.success(index))

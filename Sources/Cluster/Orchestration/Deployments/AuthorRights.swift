@@ -27,7 +27,7 @@ struct AuthorRights {
         }
         var future = tables
         for step in StackRollback.steps(services: result, history: [], in: tables) {
-            let outcome = future.apply(Transaction(step, time: now).checked(in: future), at: future.index + 1)
+            let outcome = future.apply(Transaction(step, time: now).checked, at: future.index + 1)
             if case .failure(let refusal) = outcome { throw Failure(refusal) }
         }
         return result

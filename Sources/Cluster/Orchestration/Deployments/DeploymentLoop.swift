@@ -60,7 +60,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
                 let step = step(for: deployment, &own, tables, now: now, random: &random)
                 if !step.isEmpty {
                     busyStacks.insert(deployment.stack)
-                    transactions.append(Transaction(step, time: now).checked(in: tables))
+                    transactions.append(Transaction(step, time: now).checked)
                 }
             }
             attended[deployment.id] = own
@@ -135,7 +135,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
         let expired = expired(among: all, tables, now: now)
         for old in expired where !batch.isFull {
             let entry = HistoryEntry(old)
-            if tables.history[entry.id] == nil, StoredFeature.refusal(of: [.history], in: tables) == nil {
+            if tables.history[entry.id] == nil {
                 batch.add(.create(.history(entry)))
             }
             batch.add(.delete(.deployment(old.id), version: old.meta.version))

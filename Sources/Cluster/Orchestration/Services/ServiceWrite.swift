@@ -109,7 +109,7 @@ extension ServiceUpdates {
     ) throws(Failure) -> Service? {
         try ServiceValidation.checkChange(of: service, to: spec)
         var spec = spec
-        nameSlots(in: &spec, of: service.spec, in: tables)
+        nameSlots(in: &spec, of: service.spec)
         spec.keepConfinement(of: service.spec)
         try checkStart(service, spec, tables)
         let now = tables.startOfRun(of: spec, at: now)
@@ -129,7 +129,7 @@ extension ServiceUpdates {
     /// use the slot, so that its volumes keep their names.
     ///
     /// - Parameter current: nil for a new service.
-    public static func nameSlots(in spec: inout ServiceSpec, of current: ServiceSpec? = nil, in tables: ClusterTables) {
+    public static func nameSlots(in spec: inout ServiceSpec, of current: ServiceSpec? = nil) {
         guard [.global, .globalJob].contains(spec.mode.kind) else { return }
         let isNamed = current?.task.namesSlotsAfterNodes ?? false
         let mayChange = current.map { !$0.task.container.namesSlot && spec.task.container.namesSlot } ?? true

@@ -28,7 +28,7 @@ struct CertificateStore: Sendable {
 
     /// Refused if the record has changed since it was read.
     func save(_ record: HostCertificate) async throws {
-        let object = ClusterObject.certificate(replica.look { record.storable(in: $0) })
+        let object = ClusterObject.certificate(record)
         try await write([record.meta.version == 0 ? .create(object) : .update(object, bySpec: false)])
     }
 

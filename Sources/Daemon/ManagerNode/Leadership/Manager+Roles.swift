@@ -13,7 +13,7 @@ extension Manager {
     public func standing(of peer: PeerIdentity) -> Standing { roster.standing(of: peer) }
 
     /// Why a node is rejected because of the version in its description; nil if it is accepted.
-    func refusal(of node: NodeDescription?) -> Failure? { replica.look { StoredFeature.refusal(of: node, in: $0) } }
+    func refusal(of node: NodeDescription?) -> Failure? { replica.look { $0.refusal(ofAdmitting: node) } }
 
     var rolePlan: RolePlan { rolePlan(\.active) }
 

@@ -125,7 +125,7 @@ final class LeaderCall: Sendable {
         switch outcome.result {
         case .applied(let index): waiter.continuation.resume(returning: index)
         case .notLeader: waiter.continuation.resume(throwing: Failure(.unavailable, "the leader has changed"))
-        case .refused(let failure): waiter.continuation.resume(throwing: LegacyText.completing(failure))
+        case .refused(let failure): waiter.continuation.resume(throwing: failure)
         }
     }
 

@@ -24,7 +24,7 @@ final class Replica: Sendable {
         let failure: Failure?
 
         init(
-            roster: Roster = ClusterTables().roster, index: LogIndex = 0, format: UInt8 = 1,
+            roster: Roster = ClusterTables().roster, index: LogIndex = 0, format: UInt8 = StateFormat.lastRelease,
             status: RaftStatus = RaftStatus(role: .follower, term: 0, leader: nil),
             membership: Membership = Membership(),
             peers: KnownPeers = KnownPeers(), leadsUpToDate: Bool = false, failure: Failure? = nil
@@ -54,7 +54,7 @@ final class Replica: Sendable {
 
     /// The state, and a copy that readers share until the next change.
     private struct Applied {
-        var tables = ClusterTables()
+        var tables = ClusterTables(format: StateFormat.lastRelease)
         var copy: Copy?
     }
 

@@ -9,7 +9,7 @@ extension Snapshot {
     /// Loads the state from a source; an empty state if there is none. One thread reads and decrypts, a second one
     /// decodes, and the caller builds the tables.
     static func load(_ source: (any SnapshotSource)?) throws -> (tables: ClusterTables, bytes: Int) {
-        guard let source else { return (ClusterTables(), 0) }
+        guard let source else { return (ClusterTables(format: StateFormat.lastRelease), 0) }
         let pieces = try LoadingStage<[UInt8]>(name: "snapshot-read") { deliver in
             var source = source
             while let piece = try source.next() { try deliver(piece) }

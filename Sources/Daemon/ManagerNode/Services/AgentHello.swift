@@ -16,8 +16,6 @@ final class AgentHello: Sendable {
     let description: NodeDescription
     /// The agent's host, as seen on the connection.
     let address: String
-    /// Whether the agent acknowledges assignment messages on request.
-    let answers: Bool
     /// The machine's MTU towards other nodes in bytes; 0 if unknown.
     let underlay: UInt32
     /// The shared assignments that the agent has from earlier sessions.
@@ -26,14 +24,13 @@ final class AgentHello: Sendable {
     var isBehindNAT: Bool { description.privateAddress(seenAt: address) != nil }
 
     init(
-        node: NodeID, marks: SessionMarks, description: NodeDescription, address: String, answers: Bool = false,
-        underlay: UInt32 = 0, held: [ViewDigest] = []
+        node: NodeID, marks: SessionMarks, description: NodeDescription, address: String, underlay: UInt32 = 0,
+        held: [ViewDigest] = []
     ) {
         self.node = node
         self.marks = marks
         self.description = description
         self.address = address
-        self.answers = answers
         self.underlay = underlay
         self.held = held
     }
@@ -54,7 +51,7 @@ final class AgentHello: Sendable {
         description.otherAddresses = description.otherAddresses.contains(address) ? [address] : []
         self.init(
             node: node, marks: SessionMarks(shown: registration.mark, earlier: registration.earlierMarks),
-            description: description, address: address, answers: registration.answers,
+            description: description, address: address,
             underlay: registration.underlayMTU, held: registration.held)
     }
 }

@@ -65,12 +65,8 @@ struct IdentityService: RegistrableRPCService {
         let raftID: RaftID? = role == .manager ? RaftID.random(in: 1 ... .max, using: &random) : nil
         let certificate = try IdentityService.certificate(for: joiner.publicKey, id, role, cluster)
         description?.certificate = try cluster.authority.issuer()
-        let digest = try joiner.keyDigest()
-        if manager.replica.look({ $0.format >= StoredFeature.nodeKey.format }) {
-            description?.certificate?.keyDigest = digest
-        }
-        // The node's first session reports its generic resources, if the cluster can store them.
-        description?.resources.generic = []
+        description?.certificate?.keyDigest = try joiner.keyDigest()
+        // The node's first session reports these, with their bounds and checks.
         description?.routes = nil
         description?.otherAddresses = []
         let labels = manager.roster.labels(ofLost: description?.hostname ?? "", at: now).merging(request.labels) { $1 }

@@ -133,7 +133,7 @@ final class SimulatedLeader {
         duties.take(underlay: Self.underlay, of: session.node, tables)
         perform(
             duties.onRegister(
-                id, node: session.node, marks: SessionMarks(), answers: true, held: held, description: description,
+                id, node: session.node, marks: SessionMarks(), held: held, description: description,
                 address: "192.0.2.1", tables, now: now, wallClock: wallClock))
     }
 

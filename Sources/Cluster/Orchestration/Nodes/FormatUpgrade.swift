@@ -13,6 +13,15 @@ extension ClusterTables {
         return older.sorted { $0.id < $1.id }
     }
 
+    /// The entry that raises the format, if that is due.
+    func upgrade(at now: Timestamp) -> Transaction? {
+        let awaited = nodesHoldingUpgrade.filter { $0.status.state != .down || !isMutant("DOWN_NODE_NOT_AWAITED") }
+        guard !isUpgraded, awaited.isEmpty else { return nil }
+        var transaction = Transaction(time: now)
+        transaction.raisesFormatTo = StateFormat.current
+        return transaction
+    }
+
     /// Why something that needs the current format cannot be stored yet. Nil if it can.
     public func refusalBeforeUpgrade(of subject: String) -> Failure? {
         if isUpgraded { return nil }
