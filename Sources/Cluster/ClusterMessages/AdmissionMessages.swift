@@ -108,19 +108,16 @@ public struct Admission: StructMessage {
     /// 0 for a worker.
     public var raftID: UInt64
     public var dataPathPort: UInt16
-    /// Whether the labels of the request were applied. Older managers ignore them.
-    public var gaveLabels: Bool
 
     public init(
         certificate: String, rootCertificates: [String], managers: [ManagerStatus] = [], raftID: UInt64 = 0,
-        dataPathPort: UInt16 = 0, gaveLabels: Bool = false
+        dataPathPort: UInt16 = 0
     ) {
         self.certificate = certificate
         self.rootCertificates = rootCertificates
         self.managers = managers
         self.raftID = raftID
         self.dataPathPort = dataPathPort
-        self.gaveLabels = gaveLabels
     }
 
     public static let blank = Admission(certificate: "", rootCertificates: [])
@@ -131,6 +128,8 @@ public struct Admission: StructMessage {
         try coder.list(3, "managers", &managers)
         try coder.field(4, "raft_id", &raftID)
         try coder.field(5, "data_path_port", &dataPathPort)
+        // For 0.9.0: without this field, a joining node warns that its labels were ignored.
+        var gaveLabels = true
         try coder.field(50, "gave_labels", &gaveLabels)
     }
 }

@@ -44,9 +44,8 @@ public struct CopyStart: Hashable, Sendable {
         public var createdAt: Timestamp?
         /// See ``NodeVolume/usedBy``.
         public var usedBy: String
-        /// Nil from a node before 0.5.0.
         public var identity: VolumeIdentity?
-        /// See ``RefreshMark``; nil from a node before 0.6.0.
+        /// See ``RefreshMark``.
         public var refreshes: UInt64?
 
         public init(

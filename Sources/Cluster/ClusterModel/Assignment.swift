@@ -376,9 +376,6 @@ public struct OverlayPeer: Hashable, Sendable {
     public var fallbackEndpoints: [String] = []
     /// Whether the node forwards datagrams between nodes that have no direct route.
     public var isRelay = false
-    /// Whether the node's version is too old to answer route checks, so that only `endpoint` is used.
-    public var hasFixedRoute = false
-    /// Empty from a leader older than 0.6.0.
     public var hostname = ""
     /// The node has not returned since the cluster's restore, so it knows none of the nodes that have joined since.
     public var isUnheard = false
@@ -399,7 +396,7 @@ extension OverlayPeer: StructMessage {
         try coder.field(3, "endpoint", &endpoint)
         try coder.list(4, "fallback_endpoints", &fallbackEndpoints)
         try coder.field(5, "is_relay", &isRelay)
-        try coder.field(6, "has_fixed_route", &hasFixedRoute)
+        // Field 6 is reserved.
         try coder.field(7, "hostname", &hostname)
         try coder.field(8, "is_unheard", &isUnheard)
     }

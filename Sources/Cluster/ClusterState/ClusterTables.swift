@@ -220,9 +220,9 @@ extension ClusterTables {
     /// Applies a committed transaction atomically: nothing is applied if a version or name conflicts.
     ///
     /// The outcome is a function of the state and the arguments alone, so it is the same on every manager.
-    public mutating func apply(_ transaction: Transaction, at index: UInt64) -> Result<
-        [StateChange], TransactionRefusal
-    > {
+    public mutating func apply(
+        _ transaction: Transaction, at index: UInt64
+    ) -> Result<[StateChange], TransactionRefusal> {
         invariant(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
         format = max(format, transaction.raisesFormatTo)

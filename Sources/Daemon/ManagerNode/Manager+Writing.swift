@@ -19,9 +19,8 @@ extension Manager {
     /// - Throws: ``Failure``: `conflict` for a stale version, `unavailable` if no leader was found in time, `unknown`
     ///   if the outcome could not be determined.
     public func propose(_ transaction: Transaction) async throws -> LogIndex {
-        ) { throw refusal }
-        let transaction = transaction.mayConflict ? replica.look { transaction.checked } : transaction
-        var attempts = ProposalAttempts(transaction.checked, id: .random(in: 2 ... .max))
+        let transaction = transaction.checked
+        var attempts = ProposalAttempts(transaction, id: .random(in: 2 ... .max))
         let deadline = Clock.now + ManagerLimits.proposeTimeout
         let index: LogIndex
         do {
@@ -70,9 +69,9 @@ extension Manager {
             throw Failure(.unavailable, "the cluster has no leader at the moment")
         }
         let proposal = Proposal(transaction: transaction, data: try encoded(transaction))
- // A leader of the last release would only report an unreadable transaction.
- if let refusal = refusalOfFormat(of: proposal) { throw refusal }
- return try await calls.call(to: address).propose(proposal.data)
+        // A leader of the last release would only report an unreadable transaction.
+        if let refusal = refusalOfFormat(of: proposal) { throw refusal }
+        return try await calls.call(to: address).propose(proposal.data)
     }
 
     /// Proposes on this manager, which must lead.
@@ -96,13 +95,15 @@ extension Manager {
     /// The leader's checks of a transaction that need no contact with other nodes.
     private func refusal(of proposal: Proposal) -> Failure? {
         refusalOfMoves(in: proposal.transaction) ?? refusalOfFormat(of: proposal)
- }
+    }
 
- /// Only the entry that raises the format may have a newer one than the state.
- private func refusalOfFormat(of proposal: Proposal) -> Failure? {
- guard let format = proposal.data.first, format > max(view.format, proposal.transaction.raisesFormatTo) else { return nil }
- return replica.look { $0.refusalBeforeUpgrade(of: "this change") }
- }
+    /// Only the entry that raises the format may have a newer one than the state.
+    private func refusalOfFormat(of proposal: Proposal) -> Failure? {
+        guard let format = proposal.data.first, format > max(view.format, proposal.transaction.raisesFormatTo) else {
+            return nil
+        }
+        return replica.look { $0.refusalBeforeUpgrade(of: "this change") }
+    }
 
     var rolesArePaused: Bool { rolePauses.withLock { $0 > 0 } }
 

@@ -330,8 +330,7 @@ public final class Manager: Sendable {
         guard let address = leaderAddress else { return nil }
         return try? await calls.activeManagers(at: address)
     }
-    /// The entry nodes that have not applied their latest orders. All that serve count if the leader does not answer in
-    /// time.
+    /// The entry nodes that have not applied their latest orders; all that serve if the leader does not answer.
     public func outdatedDoors() async -> [NodeID] {
         if let leader { return await leader.outdatedDoors }
         if let address = leaderAddress, let doors = try? await calls.ask(NodeCalls.outdatedDoors, at: address) {

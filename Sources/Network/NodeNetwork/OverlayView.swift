@@ -46,7 +46,7 @@ extension OverlayTables {
             }
             var entry = PeerEntry(node: peer.node, publicKey: key, endpoint: endpoint)
             entry.fallbacks = Array(others.dropFirst())
-            (entry.isRelay, entry.hasFixedRoute) = (peer.isRelay, peer.hasFixedRoute)
+            entry.isRelay = peer.isRelay
             return entry
         }
         self.init(peers: peers, networks: networks, endpoints: endpoints, nodeAddresses: nodeAddresses)

@@ -250,7 +250,7 @@ enum StoredView {
 private enum PeerDetail: UInt8 {
     case fallbackEndpoint = 1
     case isRelay = 2
-    case hasFixedRoute = 3
+    // 3 is reserved.
     case hostname = 4
     case isUnheard = 5
 }
@@ -259,7 +259,6 @@ extension OverlayPeer {
     fileprivate var records: [OverlayPeer] {
         var details = fallbackEndpoints.map { (PeerDetail.fallbackEndpoint, $0) }
         if isRelay { details.append((.isRelay, "")) }
-        if hasFixedRoute { details.append((.hasFixedRoute, "")) }
         if !hostname.isEmpty { details.append((.hostname, hostname)) }
         if isUnheard { details.append((.isUnheard, "")) }
         return [self] + details.map { OverlayPeer(node: node, key: [$0.rawValue], endpoint: $1) }
@@ -272,7 +271,6 @@ extension [OverlayPeer] {
         switch PeerDetail(rawValue: record.key[0]) {
         case .fallbackEndpoint: self[count - 1].fallbackEndpoints.append(record.endpoint)
         case .isRelay: self[count - 1].isRelay = true
-        case .hasFixedRoute: self[count - 1].hasFixedRoute = true
         case .hostname: self[count - 1].hostname = record.endpoint
         case .isUnheard: self[count - 1].isUnheard = true
         case nil: break

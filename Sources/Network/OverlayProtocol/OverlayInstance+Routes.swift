@@ -19,7 +19,6 @@ extension OverlayInstance {
     }
 
     mutating func consider(_ source: PeerRoute, forPeer peer: Int, now: Instant) {
-        if peers[peer].entry.hasFixedRoute { return }
         if case .direct(let endpoint) = source { peers[peer].search.learned = endpoint }
         if source == peers[peer].route { return }
         peers[peer].search.widen(at: now)
@@ -44,7 +43,6 @@ extension OverlayInstance {
     /// All routes in order of preference, including the current one.
     private func routes(toPeer peer: Int) -> [PeerRoute] {
         let entry = peers[peer].entry
-        if entry.hasFixedRoute { return [peers[peer].route] }
         var all = ([entry.endpoint] + entry.fallbacks).map(PeerRoute.direct)
         if let learned = peers[peer].search.learned { all.append(.direct(learned)) }
         all.append(peers[peer].route)
@@ -61,7 +59,7 @@ extension OverlayInstance {
     /// Sets a peer's route on this track. A route that the tables do not allow becomes the peer's own endpoint.
     mutating func setRoute(_ wanted: PeerRoute, ofPeer peer: Int) {
         let relay = wanted.relay.flatMap { indexByNode[$0] }
-        let isAllowed = !peers[peer].entry.hasFixedRoute && (wanted.relay == nil || relay != nil)
+        let isAllowed = wanted.relay == nil || relay != nil
         peers[peer].route = isAllowed ? wanted : peers[peer].firstRoute
         peers[peer].relayIndex = isAllowed ? relay : nil
         if case .direct(let endpoint) = peers[peer].route, endpoint != peers[peer].endpoint {
@@ -81,7 +79,7 @@ extension OverlayInstance {
 
     /// Sends the checks that are due.
     mutating func checkRoutes(peer: Int, now: Instant, using random: inout some RandomNumberGenerator) {
-        guard track == 0, !peers[peer].entry.hasFixedRoute, peers[peer].search.isRoundDue(at: now) else { return }
+        guard track == 0, peers[peer].search.isRoundDue(at: now) else { return }
         if peers[peer].search.isFutile(at: now) {
             peers[peer].search.abandon()
             move(peer: peer, to: peers[peer].firstRoute)
@@ -151,7 +149,7 @@ extension PeerState {
 
     /// The current route and the request's own, because either may be broken in this direction.
     func routesOfReply(to source: PeerRoute?) -> [PeerRoute] {
-        guard let source, source != route, !entry.hasFixedRoute else { return [route] }
+        guard let source, source != route else { return [route] }
         return [route, source]
     }
 }

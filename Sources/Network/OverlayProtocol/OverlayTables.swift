@@ -32,7 +32,6 @@ public struct PeerEntry: Hashable, Sendable {
     /// See the fields of `OverlayPeer`.
     public var fallbacks: [UnderlayEndpoint] = []
     public var isRelay = false
-    public var hasFixedRoute = false
 
     public init(node: NodeID, publicKey: PublicKey, endpoint: UnderlayEndpoint) {
         self.node = node

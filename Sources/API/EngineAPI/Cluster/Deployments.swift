@@ -63,7 +63,7 @@ extension EngineAPI {
         (claimed.user, claimed.isOfAdministrator) = (caller.user, caller.isAdministrator)
         let seen = max(0, report.SeenEvents ?? 0)
         try await writeBesideLeader { tables in
-            return try DeploymentQueue(ofStack: stack, in: tables).accept(
+            try DeploymentQueue(ofStack: stack, in: tables).accept(
                 claimed, seenEvents: seen, followsRollback: report.FollowsRollback == true, now: cluster.now())
         }
         let tables = try await managerTables()

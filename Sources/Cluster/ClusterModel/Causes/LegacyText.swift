@@ -1,7 +1,7 @@
 public import Primitives
 
-/// A message without a stated cause: one of Docker, or one that was stored before 0.5.0.
-/// This is the only place that derives a cause from a message's words.
+/// A message without a stated cause: one of Docker, or one that was stored before 0.5.0. This is the only place that
+/// derives a cause from a message's words.
 public enum LegacyText: Hashable, Sendable {
     case task(message: String, error: String)
     case update(String)
@@ -11,8 +11,8 @@ public enum LegacyText: Hashable, Sendable {
     case transfer(String)
     /// An error response of Docker's daemon.
     case refusal(httpStatus: Int, String)
-    /// The error of starting a plain container. Docker's client defines the exit codes of `run`
-    /// by these words, whatever has failed, and `swarmctl` has the same codes.
+    /// The error of starting a plain container. Docker's client defines the exit codes of `run` by these words, whatever
+    /// has failed, and `swarmctl` has the same codes.
     case start(String)
 
     public var cause: Cause? {

@@ -87,9 +87,6 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
     }
 }
 
-extension ContainerStatus {
-}
-
 extension TaskStatus {
     public var findings: TaskFindings { container?.findings ?? [] }
 }

@@ -2,7 +2,6 @@ import Primitives
 
 /// One of the five fields of a ``CronExpression``, and its parser.
 struct CronField {
-
     private enum Kind { case day, weekday, other }
 
     static let all = [
@@ -30,6 +29,7 @@ struct CronField {
     /// The number of different values, which is also the longest step.
     private var length: Int { kind == .weekday ? range.count - 1 : range.count }
 
+    /// - Returns: one bit per value.
     func values(of text: Substring) throws(Failure) -> UInt64 {
         var values: UInt64 = 0
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {

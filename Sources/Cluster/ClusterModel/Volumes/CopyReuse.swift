@@ -16,9 +16,9 @@ public enum CopyReuse: Hashable, Sendable {
     /// - Parameters:
     ///   - held: the copy's identity.
     ///   - offered: the identity of the source's volume.
-    ///   - isSameCreation: both have the same creation time, which is all that older nodes send.
+    ///   - isSameCreation: both have the same creation time.
     ///   - mark: the copy's, if it has been counted.
-    ///   - refreshes: the source's count; nil from a node before 0.6.0.
+    ///   - refreshes: the source's count.
     public init(
         _ copy: VolumeCopy, held: VolumeIdentity?, offered: VolumeIdentity?, isSameCreation: Bool,
         mark: RefreshMark?, refreshes: UInt64?, for transfer: VolumeTransfer

@@ -20,8 +20,7 @@ public struct PathState: Hashable, Sendable {
     public var depth: UInt32 = 0
     /// The number of leading names up to the last mount point.
     public var mountDepth: UInt32 = 0
-    /// A digest of the mtime, with a folder's inode or a file's size. It is equal on nodes that share the path. Nodes
-    /// before 0.9.0 state it only for an empty folder.
+    /// A digest of the mtime, with a folder's inode or a file's size. It is equal on nodes that share the path.
     public var stamp: UInt64 = 0
     /// A digest of the device and inode of a folder on a local file system; otherwise 0.
     public var localID: UInt64 = 0
@@ -29,7 +28,7 @@ public struct PathState: Hashable, Sendable {
     public var inventory: FolderInventory?
     /// Whether the path is an ``SQLiteFile`` in WAL mode.
     public var usesWriteAheadLog: Bool = false
-    /// Whether the path is a regular file. Nodes before 0.10.0 do not state it.
+    /// Whether the path is a regular file. Nodes of 0.9.0 do not state it.
     public var isFile: Bool = false
     /// The number of files and folders directly in a local folder, up to a limit; 0 if unknown.
     public var entryCount: UInt32 = 0

@@ -187,8 +187,7 @@ actor Leader {
         sessions[id] = toAgent
         perform(
             duties.onRegister(
-                id, node: hello.node, marks: hello.marks, held: hello.held,
-                description: hello.description,
+                id, node: hello.node, marks: hello.marks, held: hello.held, description: hello.description,
                 address: hello.address, replica.tables, now: Clock.now, wallClock: Clock.wallTime))
         return id
     }

@@ -51,7 +51,6 @@ final class AgentHello: Sendable {
         description.otherAddresses = description.otherAddresses.contains(address) ? [address] : []
         self.init(
             node: node, marks: SessionMarks(shown: registration.mark, earlier: registration.earlierMarks),
-            description: description, address: address,
-            underlay: registration.underlayMTU, held: registration.held)
+            description: description, address: address, underlay: registration.underlayMTU, held: registration.held)
     }
 }

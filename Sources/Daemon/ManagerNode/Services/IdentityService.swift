@@ -65,7 +65,8 @@ struct IdentityService: RegistrableRPCService {
         let raftID: RaftID? = role == .manager ? RaftID.random(in: 1 ... .max, using: &random) : nil
         let certificate = try IdentityService.certificate(for: joiner.publicKey, id, role, cluster)
         description?.certificate = try cluster.authority.issuer()
-        description?.certificate?.keyDigest = try joiner.keyDigest()
+        let digest = try joiner.keyDigest()
+        description?.certificate?.keyDigest = digest
         // The node's first session reports these, with their bounds and checks.
         description?.routes = nil
         description?.otherAddresses = []
@@ -81,9 +82,7 @@ struct IdentityService: RegistrableRPCService {
         }
         _ = try await manager.proposeHere(Transaction([.create(.node(node))], time: now))
         if let raftID { try await manager.addLearner(raftID) }
-        var admission = IdentityService.admission(certificate, raftID, cluster, manager)
-        admission.gaveLabels = true
-        return admission
+        return IdentityService.admission(certificate, raftID, cluster, manager)
     }
 
     /// Readmits an existing node with its stored role, whether or not its certificate has expired. The token shows that

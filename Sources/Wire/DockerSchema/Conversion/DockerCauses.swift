@@ -56,7 +56,7 @@ extension WarningResponse {
     public var warnings: [DaemonWarning] {
         (Warnings ?? []).enumerated().map { index, text in
             let stated = WarningCauses?.dropFirst(index).first.map { Cause(name: $0) }
-            return DaemonWarning((stated ?? LegacyText.warning(text).cause)?.kind(WarningCause.self) ?? .other, text)
+            return DaemonWarning(stated?.kind(WarningCause.self) ?? .other, text)
         }
     }
 

@@ -168,7 +168,7 @@ import Testing
             availability: .drain, labels: ["k": "v"])
         let admission = Admission(
             certificate: "c", rootCertificates: ["r"], managers: [ManagerStatus(raftID: 7, address: "a:1")], raftID: 8,
-            dataPathPort: 4789, gaveLabels: true)
+            dataPathPort: 4789)
         try request(
             NodeCalls.join, joining,
             "0a017312140a016812056c696e75781a067838365f363422001a03613a31200128029203060a016b120176")

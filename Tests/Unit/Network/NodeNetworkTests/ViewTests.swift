@@ -58,7 +58,6 @@ import Testing
         view.peers[0].fallbackEndpoints = ["198.51.100.1:4789", "198.51.100.2:4789"]
         (view.peers[0].isRelay, view.peers[0].hostname) = (true, "n2")
         view.peers.append(OverlayPeer(node: NodeID(value: 77), key: [2], endpoint: "192.0.2.3:4789"))
-        view.peers[1].hasFixedRoute = true
         view.peers[1].isUnheard = true
         let bytes = StoredView.encode(view)
         #expect(try StoredView.decode(bytes) == view)

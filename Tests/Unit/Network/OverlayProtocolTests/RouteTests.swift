@@ -125,15 +125,6 @@ import Testing
         #expect(world.log.contains { $0.to == stranger } && world.route(0, 1) == route)
     }
 
-    @Test func `An older node gets neither checks nor relayed datagrams`() throws {
-        var world = try RoutedNodes([.manager, .open, .older], broken: [[1, 2]])
-        world.broken = []
-        world.wait(.seconds(11))
-        #expect(world.losses() == [])
-        let received = world.log.filter { $0.to == world.bound(2) }.map(\.bytes)
-        #expect(received.allSatisfy { $0[2] == 0 && $0[1] != 5 && $0[1] != 6 })
-    }
-
     @Test func `Idle workers of a flat network check only their managers`() throws {
         var world = try RoutedNodes([.manager, .open, .open])
         world.log = []

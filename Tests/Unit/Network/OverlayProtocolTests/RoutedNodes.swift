@@ -8,8 +8,6 @@ import Testing
 struct RoutedNodes {
     enum Place: CaseIterable {
         case manager, open, oneToOne, home
-        /// The manager's tables say that it is older, and its datagrams must be those of release 0.5.0.
-        case older
     }
 
     struct Sent {
@@ -82,7 +80,7 @@ struct RoutedNodes {
             peers: places.indices.map { node in
                 var entry = PeerEntry(node: id(node), publicKey: keys[node].publicKey, endpoint: bound(node))
                 entry.fallbacks = bound(node) == outside(node) ? [] : [outside(node)]
-                (entry.isRelay, entry.hasFixedRoute) = (places[node] == .manager, places[node] == .older)
+                entry.isRelay = places[node] == .manager
                 return entry
             },
             networks: [OverlayNetwork(vni: vni, gateway: gateway, gatewayMAC: MACAddress(value: 0x0242_ff00_0000))],
@@ -95,8 +93,6 @@ struct RoutedNodes {
         let identity = OverlayInstance.Identity(cluster: cluster, node: id(node), keys: keys[node])
         nodes[node] = (0..<2).map { OverlayInstance(identity: identity, track: $0, of: 2, inheriting: sessions) }
         watches[node] = PeerWatch()
-        var tables = tables
-        if places[node] == .older { for index in places.indices { tables.peers[index].hasFixedRoute = true } }
         update(node, tables)
     }
 
