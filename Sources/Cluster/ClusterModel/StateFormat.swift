@@ -1,4 +1,4 @@
-public import Primitives
+import Primitives
 
 /// The format of log entries and snapshots.
 ///

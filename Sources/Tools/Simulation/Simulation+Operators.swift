@@ -318,7 +318,7 @@ extension Simulation {
                 }
             }
         }
-        return conditionsProblem(tables) ?? sidecarsProblem(tables) ?? volumesProblem(tables)
+        return conditionsProblem(tables) ?? sidecarsProblem(tables) ?? volumesProblem(tables) ?? upgradeProblem(tables)
     }
 
     private func problem(of service: Service, _ tables: ClusterTables) -> String? {

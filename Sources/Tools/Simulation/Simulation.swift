@@ -124,6 +124,7 @@ public final class Simulation {
             SimulatedAgent(Self.nodeID(number), name: "worker-\(number)", in: self)
         }
         lastNode = agents.count - 1
+        if options.isUpgrade { planUpgrade() }
         for agent in agents { agent.start() }
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }

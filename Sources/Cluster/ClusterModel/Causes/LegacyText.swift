@@ -1,4 +1,4 @@
-public import Primitives
+import Primitives
 
 /// A message without a stated cause: one of Docker, or one that was stored before 0.5.0. This is the only place that
 /// derives a cause from a message's words.

@@ -16,7 +16,7 @@ extension ClusterTables {
     /// The entry that raises the format, if that is due.
     func upgrade(at now: Timestamp) -> Transaction? {
         let awaited = nodesHoldingUpgrade.filter { $0.status.state != .down || !isMutant("DOWN_NODE_NOT_AWAITED") }
-        guard !isUpgraded, awaited.isEmpty else { return nil }
+        guard !isUpgraded, cluster != nil, awaited.isEmpty else { return nil }
         var transaction = Transaction(time: now)
         transaction.raisesFormatTo = StateFormat.current
         return transaction

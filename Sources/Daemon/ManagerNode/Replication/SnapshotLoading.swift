@@ -1,4 +1,5 @@
 import ClusterMessages
+import ClusterModel
 import ClusterState
 import LinuxSystem
 import ManagerCore

@@ -63,6 +63,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case fullDiskFreedByUpdate, fullDiskKeptOldTasks
     case stackStopped, stackStartedInOrder
     case addressComparedWithView, replicaJoinedVolume
+    case formatRaised
     case clusterConverged, servicesConverged
 }
 

@@ -52,8 +52,9 @@ enum AddressChecker {
 extension Simulation {
     /// A restored cluster is exempt: its nodes know addresses that were given out after the backup.
     /// So is a cluster with one node. A real one's only node is its leader, but simulated managers need not be nodes.
+    /// A run that begins with the last release's format cannot record the addresses for a new leader.
     func checkAddresses(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
-        guard waits.restoredAt == nil, tables.nodes.count > 1 else { return }
+        guard waits.restoredAt == nil, !options.isUpgrade, tables.nodes.count > 1 else { return }
         let views = agents.filter { tables.nodes[$0.id] != nil }.map { ($0.description.hostname, $0.view) }
         for change in changes { try AddressChecker.check(change, tables, views: views, coverage) }
     }

@@ -66,7 +66,7 @@ final class ManagerProcess {
         storage = opened.storage
         var loader = Snapshot.Loader()
         if var snapshot = opened.snapshot { while let piece = try snapshot.next() { try loader.append(piece) } }
-        tables = opened.snapshot == nil ? ClusterTables() : try loader.finish()
+        tables = opened.snapshot == nil ? ClusterTables(format: world.options.firstFormat) : try loader.finish()
         let node: RaftNode
         do {
             node = try RaftNode(
@@ -206,6 +206,7 @@ final class ManagerProcess {
             try member.step(message)
         case .propose(let transaction, let completion):
             let data = transaction.encoded(for: tables.format)
+            try world.checkFormat(of: data, transaction, in: tables)
             member.propose(
                 Proposal(transaction: transaction, data: data, begun: clock.monotonic), answering(completion))
         case .changeMembership(let changes, let base, let completion):

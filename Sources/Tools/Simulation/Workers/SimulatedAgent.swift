@@ -13,6 +13,10 @@ final class SimulatedAgent {
     let id: NodeID
     unowned let world: Simulation
     private(set) var description: NodeDescription
+    /// The installed version, which the daemon reports from its next registration on.
+    var version: EngineVersion = .simulated {
+        didSet { description.engineVersion = version.description }
+    }
     private var toldVolumes: [NodeVolume]?
     var volumes = SimulatedVolumes()
     /// The sources of binds that the machine has.
