@@ -1,5 +1,6 @@
 /// Round-robin DNS whose answers never go stale: a service's name resolves to two virtual IPs, in alternating order,
-/// instead of to its tasks.
+/// instead of to its tasks. With one replica it resolves to the first alone. Both always lead to all tasks, so an answer
+/// stays valid when the service is scaled.
 public enum StableNames {
     /// The service label that selects stable names when set to ``value``. The endpoint mode `dnsrr` alone does not:
     /// older versions write it into every service, and Docker clients send it back unchanged.

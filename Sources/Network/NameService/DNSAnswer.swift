@@ -7,8 +7,6 @@ struct DNSAnswer: Sendable {
     private let recordBytes: Int
     /// The number of records.
     let count: Int
-    /// The number of records that a response may begin with.
-    let rotations: Int
     /// The number of records that fit into a response.
     private let shown: Int
     private let tail: [UInt8]
@@ -19,12 +17,11 @@ struct DNSAnswer: Sendable {
     /// - Parameter isCut: whether `data` is already truncated.
     init(
         _ query: DNSQuery, code: UInt8 = DNSCode.noError, type: UInt16 = DNSCode.a, data: [[UInt8]] = [],
-        isCut: Bool = false, keepsOrder: Bool = false, maximumBytes: Int
+        isCut: Bool = false, maximumBytes: Int
     ) {
         let additional = query.offeredBytes == nil ? 0 : DNSCode.plainOptionsBytes
         let room = max(0, maximumBytes - 12 - query.question.count - additional)
         count = data.count
-        rotations = keepsOrder ? 1 : data.count
         recordBytes = 12 + (data.first?.count ?? 0)
         shown = min(count, room / recordBytes)
         var records: [UInt8] = []

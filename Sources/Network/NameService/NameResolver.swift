@@ -93,9 +93,9 @@ public struct NameResolver: Sendable {
             }
             // Start at a random record, so that clients that resolve only once, for example at startup, do not all pick
             // the same task.
-            let first = answer.rotations > 1 ? Int.random(in: 0..<answer.rotations, using: &random) : 0
+            let first = answer.count > 1 ? Int.random(in: 0..<answer.count, using: &random) : 0
             if query.isUsual, !client.isStream {
-                ready.keep(answer, to: message, first: first + 1 < answer.rotations ? first + 1 : 0)
+                ready.keep(answer, to: message, first: first + 1 < answer.count ? first + 1 : 0)
             }
             return [.answer(answer.bytes(number: query.id, first: first), to: client)]
         } catch {
@@ -181,15 +181,17 @@ public struct NameResolver: Sendable {
     }
 
     private func answer(
-        _ query: DNSQuery, with addresses: [IPv4Address], of table: NameTable, maximumBytes maximum: Int
+        _ query: DNSQuery, with all: [IPv4Address], of table: NameTable, maximumBytes maximum: Int
     ) -> DNSAnswer {
-        let keepsOrder = table.keepsOrder(of: addresses)
+        // nginx takes two addresses for two servers, and shuns both for 10 s after a request during a restart. The
+        // address is always the same, because clients such as Redis Sentinel identify a replica by it.
+        let addresses = table.leadToOneReplica(all) ? [all[0]] : all
         switch query.type {
         case DNSCode.a, DNSCode.any:
-            return DNSAnswer(query, data: addresses.map(\.bytes), keepsOrder: keepsOrder, maximumBytes: maximum)
+            return DNSAnswer(query, data: addresses.map(\.bytes), maximumBytes: maximum)
         case DNSCode.ipv6:
             let data = table.ipv6(of: addresses).map(\.bytes)
-            return DNSAnswer(query, type: DNSCode.ipv6, data: data, keepsOrder: keepsOrder, maximumBytes: maximum)
+            return DNSAnswer(query, type: DNSCode.ipv6, data: data, maximumBytes: maximum)
         // No data, but the name exists: NODATA, not NXDOMAIN (RFC 2308 section 2.2).
         default: return DNSAnswer(query, maximumBytes: maximum)
         }

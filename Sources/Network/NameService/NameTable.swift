@@ -261,11 +261,10 @@ public struct NameTable: Hashable, Sendable {
         }
     }
 
-    /// Whether the addresses are all virtual IPs of one service with at most one replica. Their order stays the same,
-    /// because clients such as Redis Sentinel identify that replica by the first.
-    func keepsOrder(of addresses: [IPv4Address]) -> Bool {
-        guard let first = addresses.first else { return true }
-        return addresses.allSatisfy { !rotated.contains($0) && names[$0] == names[first] }
+    /// Whether the addresses are all virtual IPs of one service with at most one replica.
+    func leadToOneReplica(_ addresses: [IPv4Address]) -> Bool {
+        guard let service = addresses.first.flatMap({ names[$0] }) else { return false }
+        return addresses.allSatisfy { !rotated.contains($0) && names[$0] == service }
     }
 
     /// Returns nil if the name is not in this network, or not in that stack.
@@ -291,7 +290,7 @@ public struct NameTable: Hashable, Sendable {
             let stack = parts[..<cut].joined(separator: "-")
             let service = stack + "_" + parts[cut...].joined(separator: "-")
             guard only ?? stack == stack, let shared = destination(of: service, in: stack)?.addresses else { continue }
-            if slot == 1, !shared.isEmpty, keepsOrder(of: shared) { return shared }
+            if slot == 1, leadToOneReplica(shared) { return shared }
             let prefix = "\(service).\(slot)."
             let tasks = (answers[.container] ?? [:]).compactMap { $0.hasPrefix(prefix) ? $1.stacks[stack] : nil }
             let serving = tasks.filter(\.isServing)

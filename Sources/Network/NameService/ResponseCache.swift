@@ -11,7 +11,7 @@ struct ResponseCache: Sendable {
         mutating func write(_ query: UnsafeRawBufferPointer, into message: UnsafeMutableRawBufferPointer) -> Int? {
             guard isAsked(by: query), answer.byteCount <= message.count else { return nil }
             answer.write(number: ResponseCache.number(of: query), first: first, into: message)
-            first = first + 1 < answer.rotations ? first + 1 : 0
+            first = first + 1 < answer.count ? first + 1 : 0
             return answer.byteCount
         }
 

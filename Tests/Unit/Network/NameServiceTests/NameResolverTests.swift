@@ -237,7 +237,7 @@ import Testing
         #expect(table.name(of: IPv4Address(10, 0, 0, 99)) == "web")
     }
 
-    @Test func `Answers rotate between two virtual IPs only if the service has several replicas`() throws {
+    @Test func `A name has both virtual IPs, in turn, only if its service has several replicas`() throws {
         func pair(_ first: UInt8) -> [IPv4Address] { [first, first + 1].map { IPv4Address(10, 0, 0, $0) } }
         func task(_ host: UInt8, _ service: String, slot: Int, _ first: UInt8) -> NameTable.Entry {
             NameTable.Entry(
@@ -258,8 +258,8 @@ import Testing
             var first: Set<UInt8> = []
             for _ in 0..<20 {
                 let reply = try answer(resolver.onQuery(Self.query(name), from: client, now: now, using: &random))
-                #expect(reply[7] == 2, "\(name)")
-                first.insert(reply[reply.count - 17])
+                #expect(Int(reply[7]) == addresses.count, "\(name)")
+                first.insert(reply[reply.count - 1 - 16 * (addresses.count - 1)])
             }
             #expect(first == addresses, "\(name)")
         }
