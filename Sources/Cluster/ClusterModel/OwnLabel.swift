@@ -14,7 +14,6 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     case http = "swarm.http"
     case httpOption = "swarm.http-option"
     case job = "swarm.job"
-    case keepVisitors = "swarm.stack.keep-visitors"
     case kitSkip = "swarm.kit.skip"
     case manualUpdates = "swarm.stack.manual-updates"
     case names = "swarm.names"
@@ -56,6 +55,8 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     case exposedPorts = "swarm.stack.expose"
     case folder = "swarm.stack.folder"
     case hook = "swarm.pre-deploy"
+    /// Stored by 0.8.0 and 0.9.0, and without effect.
+    case keepVisitors = "swarm.stack.keep-visitors"
     case optionalEgress = "swarm.optional-egress"
     case relativeBinds = "swarm.stack.relative"
     case sharingGroup = "swarm.stack.group"
@@ -91,7 +92,6 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .http: Row([.service], .settings, .deployer, extent: .nameAndKeys, onContainer: .refused)
         case .httpOption: Row([.service], .settings, .deployer, extent: .keys, onContainer: .refused)
         case .job: Row([.service], .settings, .deployer, extent: .keys, onContainer: .warned)
-        case .keepVisitors: Row([.service], .boolean, .deployer)
         case .kitSkip: Row([.service], .paths, .deployer)
         case .manualUpdates: Row([.service], .boolean, .deployer)
         case .names: Row([.service], .word, .deployer, onContainer: .refused)
@@ -125,6 +125,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .exposedPorts: Row([.service], .text, .client)
         case .folder: Row([.service], .text, .client)
         case .hook: Row([.service], .name, .client)
+        case .keepVisitors: Row([.service], .boolean, .client)
         case .optionalEgress: Row([.container], .boolean, .client)
         case .relativeBinds: Row([.service], .paths, .client)
         case .sharingGroup: Row([.service], .text, .client)

@@ -19,8 +19,6 @@ public struct ServiceTraits: Hashable, Sendable {
     public var routeRequest: String?
     /// Whether visitors may never send that request: its host stands for a wildcard, or its route strips a path.
     public var isRequestGuessed = false
-    /// See ``FirstAnswer/keepVisitorsLabel``.
-    public var keepsVisitors = false
     /// Whether the service is complete once its tasks have exited with 0.
     public var mayComplete = false
 
@@ -35,7 +33,6 @@ public struct ServiceTraits: Hashable, Sendable {
         if case .http(let http)? = spec.task.container.readiness?.probe {
             probeHost = http.host(among: spec.httpRoutes)
         }
-        keepsVisitors = spec.labels[FirstAnswer.keepVisitorsLabel] == "true"
         mayComplete = spec.mode.isJob || spec.task.restart.condition != .any
         noteRequest(among: spec.httpRoutes)
     }
@@ -59,7 +56,6 @@ extension ServiceTraits: StructMessage {
         try coder.field(5, "probe_host", &probeHost)
         try coder.field(6, "route_request", &routeRequest)
         try coder.field(7, "is_request_guessed", &isRequestGuessed)
-        try coder.field(8, "keeps_visitors", &keepsVisitors)
         try coder.field(9, "may_complete", &mayComplete)
     }
 }

@@ -16,9 +16,7 @@ struct LocalAgent: Sendable {
     ) async throws -> LocalAgent {
         let record = MembershipRecord(membership, folder: folder)
         let managers = managers + membership.managers + (membership.raftID == 0 ? [] : [membership.advertiseAddress])
-        let worker = Worker(
-            runtime: tasks, stateFolder: folder.path, address: membership.advertiseAddress, managers: managers, log: log
-        ) { known in
+        let worker = Worker(runtime: tasks, stateFolder: folder.path, managers: managers, log: log) { known in
             do {
                 try record.update { $0.managers = known }
             } catch { log.warning("cannot keep the list of managers: \(error)") }

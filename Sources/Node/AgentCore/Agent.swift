@@ -40,8 +40,6 @@ public struct Agent: Sendable {
     static let startingMessage = "starting"
     static let uncheckedMessage = "waiting for the first healthy check"
 
-    /// The node's address, at which visitors may reach published ports. Without one, no task gets a ``VisitorCheck``.
-    public var machineHost: String?
     var records: [TaskID: TaskRecord] = [:]
     private var secrets: [SecretID: Secret] = [:]
     private var configs: [ConfigID: Config] = [:]
@@ -664,8 +662,7 @@ extension Agent {
         health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
         monitorReadiness(of: record, now: now)
         let owner = record.task.ownerTask.flatMap { records[$0] }
-        ports[record.task.id] = PortMonitor(
-            record, owner: owner, traits: traits(of: record.task), machine: machineHost, now: now)
+        ports[record.task.id] = PortMonitor(record, owner: owner, traits: traits(of: record.task), now: now)
     }
 }
 

@@ -39,8 +39,7 @@ public enum AgentLimits {
     static let refusalTimeout = Duration.seconds(10)
     /// Timeout of one request for a new task's first answer. Frameworks compile and connect during that request.
     static let firstAnswerTimeout = Duration.seconds(30)
-    /// Timeout of a ``VisitorCheck``'s request to a program that may not speak HTTP, and the pause between requests.
-    static let visitTimeout = Duration.seconds(10)
+    /// The pause before a ``VisitorCheck`` asks a program again that is still loading.
     static let visitInterval = Duration.seconds(2)
     /// Ports that a task's status names in one list.
     static let namedPorts = 8

@@ -87,18 +87,15 @@ public actor Worker {
         case farewell
     }
 
-    /// - Parameters:
-    ///   - address: the node's advertised `HOST:PORT`; may be empty.
-    ///   - onManagers: persists the list of managers for the next start.
+    /// - Parameter onManagers: persists the list of managers for the next start.
     public init(
-        runtime: ContainerTasks, stateFolder: String, address: String, managers: [String], log: Logger,
+        runtime: ContainerTasks, stateFolder: String, managers: [String], log: Logger,
         onManagers: @escaping @Sendable ([String]) -> Void
     ) {
         self.runtime = runtime
         self.managers = managers
         self.log = log
         self.onManagers = onManagers
-        agent.machineHost = address.lastIndex(of: ":").map { String(address[..<$0]) } ?? "127.0.0.1"
         leases = NodeLeases(tasks: runtime, stateFolder: stateFolder)
         leases.follow(managers: managers)
         (volumeOrders, orderFeed) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))

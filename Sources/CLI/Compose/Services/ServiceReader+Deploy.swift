@@ -7,7 +7,13 @@ extension ServiceReader {
         for field in try deploy.members() where !field.element.isNull {
             switch field.key {
             case "mode", "replicas", "endpoint_mode": break
-            case "labels": spec.labels = try field.labels()
+            case "labels":
+                spec.labels = try field.labels()
+                if spec.labels[OwnLabel.keepVisitors.name] != nil {
+                    stack.diagnostics.warn(
+                        "\(field.path): \(OwnLabel.keepVisitors.name) has no effect: remove it. To check a new version "
+                            + "with a request, set x-readiness, such as {http: 8000/}", at: field.keyPlace)
+                }
             case "placement": try readPlacement(field)
             case "resources": try readResources(field)
             case "restart_policy": spec.task.restart = try restartPolicy(of: field)

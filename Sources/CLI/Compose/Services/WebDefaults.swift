@@ -36,7 +36,6 @@ struct WebDefaults {
             let hasClients = !routes.isEmpty || !services[index].spec.ports.isEmpty
             if hasClients, Self.mayRunTwice(services[index], written) { startFirst(&services[index].spec, written) }
             if !routes.isEmpty { hintAtOutage(of: services[index], written) }
-            if routes.isEmpty { keepVisitors(of: &services[index]) }
             if let route = routes.first(where: { !$0.usesHTTP2 && !$0.usesTLS }) {
                 awaitAnswer(of: &services[index], at: route)
             }
@@ -157,15 +156,6 @@ struct WebDefaults {
         else { return }
         spec.labels[Rebalance.label] = ServiceSpec.defaultRebalance
         filled.append((["services", written.key, "x-rebalance"], ServiceSpec.defaultRebalance))
-    }
-
-    private mutating func keepVisitors(of service: inout ServicePlan) {
-        let (label, labels) = (FirstAnswer.keepVisitorsLabel, service.spec.labels)
-        guard service.spec.ports.contains(where: \.mayKeepVisitors), labels[label] == nil,
-            !Readiness.Label.probes.contains(where: { labels[$0.rawValue] != nil })
-        else { return }
-        service.spec.labels[label] = "true"
-        filled.append((["services", service.key, "deploy", "labels", label], "true"))
     }
 
     private mutating func awaitAnswer(of service: inout ServicePlan, at route: HTTPRoute) {

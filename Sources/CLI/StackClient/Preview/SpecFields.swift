@@ -92,7 +92,7 @@ package struct SpecFields {
         spec.Labels?[ServiceSpec.containerNameLabel] = nil
         spec.Labels?[ServiceSpec.manualUpdatesLabel] = nil
         spec.Labels?[ExposedPorts.label] = nil
-        spec.Labels?[FirstAnswer.keepVisitorsLabel] = nil
+        spec.Labels?[OwnLabel.keepVisitors.name] = nil
         if spec.EndpointSpec?.Mode == "dnsrr", spec.Labels?[StableNames.label] == StableNames.value {
             spec.EndpointSpec?.Mode = StableNames.mode
             spec.Labels?[StableNames.label] = nil

@@ -5,8 +5,6 @@ import Primitives
 /// It is a label of the container, so it reaches the nodes with the task.
 public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public static let label = OwnLabel.firstAnswer.name
-    /// The edition's label of a service without a route: an update fails if it loses the visitors of a published port.
-    public static let keepVisitorsLabel = OwnLabel.keepVisitors.name
     /// The statuses with which applications refuse a host name. A login has others.
     public static let refusingStatuses: [UInt16] = [400, 421]
     public static let hostRemedy = "Allow the visitors' host name in the application, as with Django's ALLOWED_HOSTS"
@@ -45,17 +43,6 @@ public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public var address: String { host + path }
 
     public var description: String { host + (port == HTTPRoute.exposedPort ? "" : ":\(port)") + path }
-}
-
-extension PortConfig {
-    /// Whether ``FirstAnswer/keepVisitorsLabel`` covers the port. This only limits that label's requests, which Redis
-    /// logs as an attack and mail servers answer with a ban. The number alone never causes a request.
-    public var mayKeepVisitors: Bool {
-        switch targetPort {
-        case 80, 3000...3009, 4000, 5000...5009, 8000...8099, 8888: `protocol` == .tcp
-        default: publishedPort == 80 && `protocol` == .tcp
-        }
-    }
 }
 
 extension ContainerSpec {

@@ -5,8 +5,6 @@ public struct VersionPorts: Hashable, Sendable {
     /// Limits of ``admittedAddresses``.
     public static let addressCount = 4
     public static let addressBytes = 512
-    /// An entry of ``admittedAddresses``: the version admitted its machine's address, and listed no host names.
-    public static let anyAddress = "*"
 
     /// See ``Service/taskVersion``.
     public var taskVersion: UInt64

@@ -59,8 +59,8 @@ public struct SpecComparison {
         kept.labels[ServiceSpec.manualUpdatesLabel] = former.labels[ServiceSpec.manualUpdatesLabel]
         // Exposed ports matter only when a task starts.
         kept.labels[ExposedPorts.label] = former.labels[ExposedPorts.label]
-        // This mark matters only in an update, and the edition of 0.7.0 did not set it.
-        kept.labels[FirstAnswer.keepVisitorsLabel] = former.labels[FirstAnswer.keepVisitorsLabel]
+        // The edition of 0.8.0 and 0.9.0 stored this label, which has no effect.
+        kept.labels[OwnLabel.keepVisitors.name] = former.labels[OwnLabel.keepVisitors.name]
         // Running tasks get a new `container_name` without an update.
         kept.labels[ServiceSpec.containerNameLabel] = former.labels[ServiceSpec.containerNameLabel]
         for (index, place) in spec.task.networks.enumerated() where wanted.containerNameNetworks.contains(place.network)

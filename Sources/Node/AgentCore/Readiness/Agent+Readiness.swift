@@ -62,9 +62,7 @@ extension Agent {
         if answer.fault == nil { records[id]?.probeHost = answer.host }
         var status = record.status
         if answer.speaksTLS { status.container?.findings.insert(.speaksTLS) }
-        var directives = rejudge(status, of: id, now: now, wallClock: wallClock)
-        if let probe = ports[id]?.dueVisit(now: now) { directives.append(.ask(id, probe)) }
-        return directives
+        return rejudge(status, of: id, now: now, wallClock: wallClock)
     }
 
     mutating func rejudge(_ status: TaskStatus, of id: TaskID, now: Instant, wallClock: Timestamp)

@@ -22,11 +22,9 @@ struct FirstAnswerMonitor: Sendable {
         guard let request = record.task.spec.container.firstAnswer,
             let port = record.task.httpPorts(in: record.status.container)[request.port]
         else { return nil }
-        let http = Readiness.HTTP(port: port, path: request.path, statuses: [100...499]).visiting(request.host)
-        let probe = Readiness(.http(http), timeout: AgentLimits.firstAnswerTimeout)
         (self.port, address, askedAt) = (port, request.address, now)
         self.isGuessed = isGuessed
-        monitor = ReadinessMonitor(probe, isReady: false, now: now)
+        monitor = ReadinessMonitor(request.probe(at: port), isReady: false, now: now)
     }
 
     var isAnswered: Bool { monitor.isReady }
@@ -61,5 +59,13 @@ struct FirstAnswerMonitor: Sendable {
         hasTimedOut = now - askedAt >= AgentLimits.firstAnswerTimeout
         // A slow attempt would lengthen the pause, although it has cost the program nothing.
         monitor.onAnswer(fault, httpStatus: answer.httpStatus, now: hasTimedOut ? askedAt : now)
+    }
+}
+
+extension FirstAnswer {
+    /// - Parameter port: the task's port to which the route leads.
+    func probe(at port: UInt16) -> Readiness {
+        let http = Readiness.HTTP(port: port, path: path, statuses: [100...499]).visiting(host)
+        return Readiness(.http(http), timeout: AgentLimits.firstAnswerTimeout)
     }
 }

@@ -27,14 +27,9 @@ struct PortMonitor: Sendable {
     /// Set while the task has left its clients to others, because its sidecar has closed all entry ports.
     private var hasYielded = false
 
-    /// - Parameters:
-    ///   - owner: for a sidecar. Its new version has to keep the owner's entry ports open.
-    ///   - machine: see ``Agent/machineHost``.
+    /// - Parameter owner: for a sidecar. Its new version has to keep the owner's entry ports open.
     /// - Returns: nil for a task to which the cluster leads no clients, or that is a job's and has no entry port.
-    init?(
-        _ record: TaskRecord, owner: TaskRecord? = nil, traits: ServiceTraits? = nil, machine: String? = nil,
-        now: Instant
-    ) {
+    init?(_ record: TaskRecord, owner: TaskRecord? = nil, traits: ServiceTraits? = nil, now: Instant) {
         let (task, status) = (record.task, record.status)
         routed = Set(task.httpPorts(in: status.container).values)
         if let owner, let former = task.predecessorPorts, former.taskVersion != task.serviceVersion {
@@ -55,7 +50,7 @@ struct PortMonitor: Sendable {
         if waited == .zero { local = [:] }
         if hasPassed { return }
         firstAnswer = FirstAnswerMonitor(record, isGuessed: traits?.isRequestGuessed == true, now: now)
-        visitors = machine.flatMap { VisitorCheck(record, traits: traits, machine: $0) }
+        visitors = VisitorCheck(record, traits: traits)
     }
 
     mutating func onScan(_ ports: Set<UInt16>, local: [UInt16: String], now: Instant) {
@@ -68,17 +63,15 @@ struct PortMonitor: Sendable {
 
     /// The request for the task's first answer, if one is due.
     mutating func dueProbe(now: Instant) -> Readiness? {
-        hasPassed || unansweredPort == nil || !mayAsk ? dueVisit(now: now) : firstAnswer?.dueProbe(now: now)
+        guard mayAsk else { return nil }
+        if let port = visitors?.port, open.contains(port) { return visitors?.dueProbe(now: now) }
+        return hasPassed || unansweredPort == nil ? nil : firstAnswer?.dueProbe(now: now)
     }
 
     var hasRequest: Bool { !hasPassed && unansweredPort != nil || visitors?.isFinished == false }
 
     /// Before the dependencies listen, a request is sent only if clients are kept away until its answer.
     private var mayAsk: Bool { !awaitsDependency || !verdict.takesClients && verdict.awaited.isSubset(of: open) }
-
-    mutating func dueVisit(now: Instant) -> Readiness? {
-        mayAsk && visitors.map { open.contains($0.port) } == true ? visitors?.dueProbe(now: now) : nil
-    }
 
     private var unansweredPort: UInt16? {
         firstAnswer.flatMap { !$0.isAnswered && open.contains($0.port) ? $0.port : nil }
@@ -133,15 +126,9 @@ struct PortMonitor: Sendable {
                 // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
                 if isReturn, awaitsDependency || firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
             }
-            if verdict == .serves, let visitors, visitors.holds, open.contains(visitors.port),
-                otherServes || !awaitsDependency || visitors.refusal(at: now) != nil
-            {
-                verdict = ServingRule.Verdict(takesClients: !otherServes, awaited: [visitors.port], failsUpdate: true)
-            }
             if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }
             if status.isServing {
                 hasPassed = verdict == .serves
-                if hasPassed { visitors?.isStrict = false }
                 if !hasPassed { restrict(&status, after: record.status, age: age, now: now) }
             }
         }
@@ -192,7 +179,7 @@ struct PortMonitor: Sendable {
         if verdict.awaited.isSubset(of: open) {
             let fault = isOverdue ? firstAnswer?.fault : nil
             status.message = "waiting until it answers at port \(list)"
-            if let refusal = firstAnswer?.refusal(at: now) ?? visitors?.refusal(at: now) {
+            if let refusal = firstAnswer?.refusal(at: now) {
                 status.statedCause = Cause(cause, subject: refusal.isLasting ? ListenerFault.refusal.rawValue : "")
                 if isOverdue { status.error = refusal.error }
                 return

@@ -47,10 +47,14 @@ import Testing
         #expect((spec.update.order == .startFirst) == startsFirst && spec.rollback.order == spec.update.order)
         #expect((spec.labels[UpdateOrder.fallbackLabel] != nil) == startsFirst)
         #expect(spec.task.container.labels[FirstAnswer.label] == request)
-        #expect((spec.labels[FirstAnswer.keepVisitorsLabel] != nil) == keys.hasPrefix("ports"))
+        #expect(spec.labels[OwnLabel.keepVisitors.name] == nil)
         let plain = try load(webFile(keys)).services[0].spec
-        #expect(plain.labels[FirstAnswer.keepVisitorsLabel] == nil)
         #expect(plain.update.order == .stopFirst && plain.task.container.labels[FirstAnswer.label] == nil)
+    }
+
+    @Test func theLabelForVisitorsOfAPortNamesItsReplacement() throws {
+        let found = try warnings(line + webFile("deploy: {labels: [swarm.stack.keep-visitors=true]}"))
+        #expect(found.count == 1 && "\(found)".contains("set x-readiness"))
     }
 
     /// A service's keys, and its user namespace, limit on processes and way out.

@@ -7,7 +7,7 @@ import Testing
 /// When the node sends its request to a new proxy that depends on `app`.
 @Suite struct EarlyRequestTests {
     enum Replica: Sendable { case starting, running, listening }
-    enum Entry: CaseIterable, Sendable { case route, firstAnswer, publishedPort }
+    enum Entry: CaseIterable, Sendable { case route, firstAnswer }
 
     private var agent = Agent() { didSet { agent.assertSound() } }
     private let id = TaskID(value: 1)
@@ -28,7 +28,8 @@ import Testing
             network: network, service: ServiceID(value: number), virtualIPs: [], name: "a_\(key)")
         var traits = ServiceTraits()
         traits.dependencies = needs.map { ["a_\($0)", $0] } ?? []
-        (traits.mayComplete, traits.keepsVisitors, traits.routeRequest) = (mayComplete, true, "shop.test:80/")
+        traits.mayComplete = mayComplete
+        traits.routeRequest = "shop.test:80/"
         service.traits = traits
         assign(.service(service))
         for (index, replica) in replicas.enumerated() {
@@ -43,14 +44,13 @@ import Testing
 
     /// Starts the task as an update. With a first answer, it is a return of the proven version.
     private mutating func run(_ entry: Entry, otherServes: Bool = false) {
-        agent.machineHost = "10.0.0.1"
         tell(of: "web", otherServes ? [.listening] : [], needs: "app")
         var task = ClusterTask(
             id: id, serviceID: ServiceID(value: 1), slot: 1, name: "a_web.1", serviceName: "a_web", serviceVersion: 2,
             spec: TaskSpec(container: ContainerSpec(image: "web")), status: TaskStatus(state: .assigned))
         task.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 0, 2))]
         task.spec.container.labels[ClusterTask.stackLabel] = "a"
-        if entry == .publishedPort { task.ports = [PortConfig(targetPort: 80)] } else { task.spec.httpPorts = [80] }
+        task.spec.httpPorts = [80]
         if entry == .firstAnswer { task.spec.container.labels[FirstAnswer.label] = "shop.test:80/" }
         task.predecessorPorts = VersionPorts(
             taskVersion: entry == .firstAnswer ? 2 : 1, ports: [80], hasEntryPort: true)
@@ -81,9 +81,9 @@ import Testing
         #expect(app.1 || status.isFullyServing, "nothing waits for a request that is not sent")
     }
 
-    @Test(arguments: [Entry.route, .publishedPort]) mutating func aChainListensToItsEnd(entry: Entry) {
+    @Test mutating func aChainListensToItsEnd() {
         tell(of: "app", [.listening], needs: "db")
-        run(entry)
+        run(.route)
         let whileUnknown = asks(at: 1)
         tell(of: "db", [.running], needs: "web")
         let whileStarting = asks(at: 2)
@@ -99,10 +99,9 @@ import Testing
         #expect(asked == replicas.isEmpty)
     }
 
-    @Test(arguments: [Entry.firstAnswer, .publishedPort])
-    mutating func aRequestThatHoldsVisitorsBackIsSentAtOnce(entry: Entry) {
+    @Test mutating func aRequestThatHoldsVisitorsBackIsSentAtOnce() {
         tell(of: "app", [.running])
-        run(entry, otherServes: true)
+        run(.firstAnswer, otherServes: true)
         let asked = asks(at: 1)
         #expect(asked && !status.isServing)
     }
