@@ -29,7 +29,7 @@ public struct Service: Hashable, Sendable {
     public var rivals: [ServiceID] = []
     /// The services that this one may have been meant to replace, and whose volumes it writes to all the same; sorted.
     public var joinedWriters: [ServiceID] = []
-    /// Whether replicas with ``ServiceSpec/commonVolumes`` have run on several nodes, so that they stay free to spread.
+    /// Whether replicas with common volumes or written folders have run on several nodes, so that they stay free to spread.
     public var isSpread: Bool = false
     /// Set for jobs only.
     public var job: JobStatus?

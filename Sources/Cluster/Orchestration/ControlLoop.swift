@@ -26,7 +26,7 @@ public import Primitives
 /// | the successor of a task that is moved to a better node; the start of its volumes' move; `Service.rebalance` | Rebalance |
 /// | `nodeID`; `dataTime`; `volumeBindings`; spare host-mode ports; `status` from pending to assigned | Scheduling |
 /// | `createdFolders`; the record of a bind, when a task is assigned | Scheduling |
-/// | `Service.isSpread`, which a user's update to one replica clears | Scheduling |
+/// | `Service.isSpread`, which a user's update to one replica clears | Scheduling; for folders also Bindings |
 /// | `ownerTask`; the shutdown of a task whose sidecars need another node | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports` and `slotAddresses`; `Network.allocation` | Allocation |

@@ -43,18 +43,30 @@ extension ServiceSpec {
         task.container.mounts.contains { $0.folderName.map(Mount.isOfSlot) ?? false } && localVolumeTie == .preferred
     }
 
-    /// The mounts of named local volumes in which all replicas expect the same files, and so need one node. Empty if the
-    /// spec asks for several nodes, or if its replicas are members or database servers, which must not share files.
+    /// The mounts of named local volumes in which all replicas expect the same files, and so need one node.
     public var commonVolumes: [Mount] {
         let named = task.container.mounts.filter { $0.folderName != nil }
-        guard !named.isEmpty, case .replicated = mode, labels[SlotHomes.label] != "false",
-            labels[Rebalance.label] == nil || hasDefaultRebalance && named.allSatisfy(\.readOnly),
+        return mayShare(named) ? named.filter { $0.folderName.map(Mount.isCommon) == true } : []
+    }
+
+    /// The sources of the binds that are like ``commonVolumes`` once a task has written to them.
+    public var commonFolders: [String] {
+        let binds = task.container.mounts.filter { $0.dataPath != nil }
+        guard mayShare(binds), standbyInterval == nil else { return [] }
+        let paths = binds.compactMap(\.dataPath)
+        return paths.contains(where: Mount.isOfSlot) ? [] : paths.filter { !$0.contains("{{") }.map(\.plainPath)
+    }
+
+    /// False if the spec asks for several nodes, or if its replicas are members or database servers, which must not
+    /// share files.
+    private func mayShare(_ mounts: [Mount]) -> Bool {
+        guard !mounts.isEmpty, case .replicated = mode, labels[SlotHomes.label] != "false",
+            labels[Rebalance.label] == nil || hasDefaultRebalance && mounts.allSatisfy(\.readOnly),
             task.placement.maxReplicasPerNode == 0, task.placement.spread.isEmpty,
             task.predefinedNetwork != .host, !ports.contains(where: { $0.mode == .host }),
-            memberGroup == nil, !task.container.runsDatabaseServer,
-            !named.compactMap(\.folderName).contains(where: Mount.isOfSlot)
-        else { return [] }
-        return named.filter { $0.folderName.map(Mount.isCommon) == true }
+            memberGroup == nil, !task.container.runsDatabaseServer
+        else { return false }
+        return !task.container.mounts.compactMap(\.folderName).contains(where: Mount.isOfSlot)
     }
 
     /// Whether the next task of a slot inherits its predecessor's anonymous volumes on the same node.

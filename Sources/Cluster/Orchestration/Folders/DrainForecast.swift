@@ -51,9 +51,11 @@ public struct DrainForecast {
             }
             if departure.reason == nil {
                 let fitting = (departure.open + [home.id]).sorted()
+                let place = tables.commonPlace(of: service)
                 departure.rules = PathNeed.all(of: task.spec.container, in: service.spec).map {
                     FolderRule(
-                        $0, of: departure.task, service.spec, fitting: fitting, records: records, tables, now: now)
+                        $0, of: departure.task, service.spec, fitting: fitting, records: records, place: place,
+                        replicasNode: nil, tables, now: now)
                 }
             }
             departures.append(departure)

@@ -3,7 +3,8 @@ public import ClusterState
 import Primitives
 
 /// Tells the copy of a folder that a service uses from those that it has left on other nodes. The record of a single
-/// replica moves with its task. Replicas and jobs have a record on each node, which stays.
+/// replica, or of replicas that stay together, moves with them. Other replicas and jobs have a record on each node, which
+/// stays.
 extension ClusterTables {
     /// The records of the folders that all tasks of the service have left for the same path on other nodes.
     ///

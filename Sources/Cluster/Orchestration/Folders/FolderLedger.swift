@@ -39,6 +39,9 @@ struct FolderLedger: Sendable {
                 if before.status.writtenBinds != after.status.writtenBinds { due.insert(after.serviceID) }
             case (_, .service(let service)): if service.spec.task.hasBinds { due.insert(service.id) }
             case (.node, nil): needsScan = true
+            // The replicas of other services may read the folder.
+            case (.volume(let before), .volume(let after)):
+                if before.folder?.hasWrites != after.folder?.hasWrites { needsScan = true }
             default: break
             }
         }
@@ -52,12 +55,24 @@ struct FolderLedger: Sendable {
         _ random: inout SeededRandom
     ) -> [[Change]] {
         let (spec, tasks) = (service.spec, tables.tasks(of: service.id))
+        let place = tables.commonPlace(of: service)
+        // The scheduler would learn of this only with the next task, when a lost node may have left the others on one.
+        if place == .spread, !service.isSpread, tables.commonVolumes(of: service).isEmpty, tables.isUpgraded {
+            var spread = service
+            spread.isSpread = true
+            return [[.update(.service(spread), bySpec: false)]]
+        }
         let wanted = PathNeed.all(of: spec.task.container, in: spec).filter(\.isRecorded)
         if wanted.isEmpty { return [] }
         var (units, known): ([[Change]], [StoredVolume]) = ([], records)
+        // Replicas that stay together have their records on one node, like a single one.
+        let latest = tasks.lastStarted.filter { $0.desiredState != .remove }.latest(preferring: \.isRunning)
+        let common = place.isOneNode && latest != nil ? spec.commonFolders : []
+        let moving = wanted.filter { !$0.isOfSlot && common.contains($0.source) }.map(\.source)
         for task in tasks.lastStarted {
             guard let node = task.nodeID else { continue }
             for need in PathNeed.all(of: task.spec.container, in: spec) where need.isRecorded {
+                if moving.contains(need.source), node != latest?.nodeID { continue }
                 var record = need.record(of: task, on: node, among: known, tables, id: VolumeID(using: &random))
                 var folder = record.folder ?? BoundFolder()
                 if folder.use == .started, folder.serviceID == service.id { continue }
@@ -72,6 +87,8 @@ struct FolderLedger: Sendable {
                 if known.contains(where: { $0.name == record.name && $0.folder?.isCreated == true }) {
                     folder.isCreated = true
                 }
+                // Scaling between one replica and several gives the same files a record with another slot.
+                if known.contains(where: { $0.showsWrites(to: record) }) { folder.hasWrites = true }
                 folder.isHeld = need.isHeld(folder, by: spec)
                 record.folder = folder
                 known = known.filter { $0.id != record.id } + [record]
@@ -95,6 +112,10 @@ struct FolderLedger: Sendable {
             }
         }
         guard units.isEmpty else { return units }
+        let started = records.filter { moving.contains($0.name) && $0.folder?.use == .started }
+        let present = started.filter { $0.binding.node == latest?.nodeID }.map(\.name)
+        let left = started.filter { $0.binding.node != latest?.nodeID && present.contains($0.name) }
+        guard left.isEmpty else { return left.map { [$0.deletion] } }
         let superseded = tables.supersededFolders(of: service, among: records)
         return records.compactMap { record in
             guard var folder = record.folder, folder.tie != .released else { return nil }
@@ -105,7 +126,7 @@ struct FolderLedger: Sendable {
                     folder.stop()
                 }
                 folder.isHeld = need.isHeld(folder, by: spec)
-                if need.isHeldByWrites, tasks.contains(where: { $0.hasWritten(to: record, tables) }) {
+                if need.isHeldByWrites, place != .spread, tasks.contains(where: { $0.hasWritten(to: record, tables) }) {
                     folder.hasWrites = true
                 }
             }
@@ -167,6 +188,12 @@ extension [ClusterTask] {
 
 extension StoredVolume {
     fileprivate var deletion: Change { .delete(.volume(id), version: meta.version) }
+
+    /// Whether this record notes a write to the other's folder, which the service has neither left nor given up.
+    fileprivate func showsWrites(to other: StoredVolume) -> Bool {
+        guard let folder, name == other.name, binding.node == other.binding.node else { return false }
+        return folder.hasWrites && folder.use == .started && !folder.isSuperseded
+    }
 
     /// Whether the mount has gone on to the other record's node or path. A held folder that the mount has left for
     /// another path keeps its record, for a rollback.

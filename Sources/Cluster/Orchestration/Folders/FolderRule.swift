@@ -24,6 +24,10 @@ struct FolderRule {
     /// The records that would be among those, if the task had not been released from them.
     private var released: [StoredVolume] = []
     private let now: Timestamp
+    /// Whether several replicas run on one node and share the path, so that it holds them as it does a single one.
+    private let isCommon: Bool
+    /// The node on which the other replicas use the folder, if it is written.
+    private var replicasNode: NodeID?
     private var answers = PathSurvey.Answers()
     /// The answers to ``comparisons(among:)``.
     var inventories = PathSurvey.Answers()
@@ -36,15 +40,22 @@ struct FolderRule {
     /// A fitting node that has the path, or may have it.
     private var holder: NodeID?
 
+    /// - Parameter replicasNode: the node of the service's other tasks, unless they are leaving it.
     init(
         _ need: PathNeed, of task: ClusterTask, _ spec: ServiceSpec, fitting: [NodeID], records: [StoredVolume],
-        _ tables: ClusterTables, now: Timestamp
+        place: CommonPlace, replicasNode: NodeID?, _ tables: ClusterTables, now: Timestamp
     ) {
         self.now = now
+        isCommon = place.isOneNode && spec.commonFolders.contains(need.source)
+        if case .folders(let written) = place, written.contains(need.source) { self.replicasNode = replicasNode }
         (self.need, self.task, self.spec, self.fitting, self.tables) = (need, task, spec, fitting, tables)
         for record in records where task.nodeID == nil || record.binding.node == task.nodeID {
             let own = path(on: record.binding.node)
             if record.name == own {
+                // Replicas that once were spread have left these.
+                if isCommon, !need.isOfSlot, record.service == spec.name, record.folder?.isSuperseded == true {
+                    continue
+                }
                 same.append(record)
             } else if need.creation == .once, record.folder?.isHeld == true,
                 record.name.hasPrefix(own + "/") || own.hasPrefix(record.name + "/")
@@ -104,7 +115,9 @@ struct FolderRule {
         }
         let isSticky = need.isProtected && spec.isSticky && tables.services[task.serviceID]?.sticksToVolumes == false
         ownData = ties.first { record in
-            guard spec.mode == .replicated(1), isOwn(record), record.folder?.use == .started else { return false }
+            guard spec.mode == .replicated(1) || isCommon && !need.isOfSlot, isOwn(record),
+                record.folder?.use == .started
+            else { return false }
             return isSticky || holdsByWrites(record)
         }
         // The empty folder of a failed attempt or of a removed stack does not count.
@@ -118,9 +131,9 @@ struct FolderRule {
         holder = holders.first { state(on: $0).content != .unknown } ?? holders.first
     }
 
-    /// Whether the service's only task has written to the folder, or has used one that another service writes to.
+    /// Whether the service has written to the folder on its only node, or has used one that another service writes to.
     private func holdsByWrites(_ record: StoredVolume) -> Bool {
-        guard spec.mode == .replicated(1), spec.standbyInterval == nil, !isMutant("WRITES_IGNORED") else {
+        guard spec.mode == .replicated(1) || isCommon, spec.standbyInterval == nil, !isMutant("WRITES_IGNORED") else {
             return false
         }
         let node = record.binding.node
@@ -128,7 +141,8 @@ struct FolderRule {
         let isVacant = [.empty, .missing].contains(state(of: record).content) && !lacksDisk(on: node)
         let hasWrites = record.folder?.hasWrites == true
         guard isOwn(record) else {
-            return hasWrites && !isVacant && isLive(record) && tables.lastContainer(in: slot)?.nodeID == node
+            let last = isCommon ? tables.lastPlace(of: task.serviceID) : tables.lastContainer(in: slot)?.nodeID
+            return hasWrites && !isVacant && isLive(record) && last == node
         }
         guard need.isHeldByWrites else { return false }
         let former = tables.tasks(in: slot).filter { $0.nodeID == node }
@@ -144,6 +158,7 @@ struct FolderRule {
     /// - Parameter sharesDisk: whether the node shows the files of another folder that was created for the task.
     func verdict(on node: NodeID, sharesDisk: Bool) -> Verdict {
         let state = state(on: node)
+        if let replicasNode, isApart(node) { return wait(.shared, on: replicasNode) }
         let isHome = ties.contains { $0.binding.node == node }
         // A home that is merely slow must not lose its task to an outdated copy.
         if let slow = ties.first(where: {
@@ -186,6 +201,16 @@ struct FolderRule {
             else { return verdict == .create ? waitForFile(on: node) ?? verdict : verdict }
             return wait(.onlyInBackup, on: node)
         }
+    }
+
+    /// Whether the task would have other files on the node than the other replicas. Even an equal copy would diverge.
+    private func isApart(_ node: NodeID) -> Bool {
+        guard let replicasNode, node != replicasNode else { return false }
+        // A sticky replica returns to the folder that it had before it was scaled away.
+        if need.isOfSlot, ties.contains(where: { isOwn($0) && $0.binding.node == node }) { return false }
+        let state = state(on: node)
+        let isOnShare = state.content == .filled && state.localID == 0
+        return state.isFile || !isOnShare && !state.isSame(as: self.state(on: replicasNode))
     }
 
     /// Whether only `x-sticky` holds the task, and its volumes decide among the nodes that have the folder.
@@ -326,7 +351,7 @@ struct FolderRule {
 
     /// The questions for the inventories of the copies that these nodes have, and of their originals.
     func comparisons(among nodes: [NodeID]) -> [(node: NodeID, path: String)] {
-        nodes.flatMap { node -> [NodeID] in
+        nodes.filter { !isApart($0) }.flatMap { node -> [NodeID] in
             guard let original = original(ofCopyOn: node), !isBeingLeft(original), !isRefusedByCount(on: node, original)
             else { return [] }
             return state(of: original).content == .filled ? [node, original.binding.node] : [node]

@@ -5,6 +5,8 @@ import Primitives
 struct FolderWait: Equatable {
     enum Reason: Equatable {
         case elsewhere
+        /// The service's other replicas use the folder on that node.
+        case shared
         case unanswered
         case unmounted
         case onlyInBackup
@@ -31,7 +33,9 @@ struct FolderWait: Equatable {
         }
     }
 
-    var cause: Cause {
+    /// Nil for a replica that waits for the others' node, since `volume release` does not part them.
+    var cause: Cause? {
+        if reason == .shared { return nil }
         if reason == .onlyInBackup { return Cause(TaskCause.volumeMissing, subject: path) }
         return reason == .unmounted || reason == .gone(isFinal: true)
             ? Cause(TaskCause.bindMissing) : Cause(TaskCause.folderUnavailable, subject: hostname)
@@ -48,6 +52,9 @@ struct FolderWait: Equatable {
         case .elsewhere:
             "its folder \(path) is on node \(hostname), which \(obstacle); copy the folder to another node, or let the "
                 + "task start without its files: \(creates ? "" : "\(tool) there, and ")\(release)"
+        case .shared:
+            "it shares the folder \(path) with the replicas on node \(hostname), which \(obstacle); with the label "
+                + "\(SlotHomes.label)=false it starts elsewhere, on other files"
         case .unwritten(let writer):
             "waiting up to \(FolderLimits.fileTimeoutSeconds) s for \(writer) to write the file \(path), which otherwise "
                 + "becomes a folder"

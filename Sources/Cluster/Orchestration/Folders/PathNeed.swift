@@ -21,7 +21,7 @@ struct PathNeed {
     var isWritten = false
     /// Whether the folder holds its task even if the cluster has not created it.
     var isProtected = false
-    /// Whether the folder holds its task once a node has reported a write to it.
+    /// Whether the folder holds its task once a node has reported a write to it, unless the replicas are spread.
     var isHeldByWrites: Bool = false
     /// Whether each slot has a record. Otherwise each node has one, with the slot 0.
     var isOfSlot = false
@@ -85,8 +85,8 @@ extension PathNeed {
         isProtected = isWritten && isValued && spec.staysWithFolders
         // A path with a node's name is meant to differ between nodes.
         isHeldByWrites =
-            isWritten && replicas <= 1 && spec.staysWithFolders && spec.standbyInterval == nil
-            && !path.contains(".Node.")
+            isWritten && (replicas <= 1 || spec.commonFolders.contains(source)) && spec.staysWithFolders
+            && spec.standbyInterval == nil && !path.contains(".Node.")
         isOfSlot = replicas <= 1 || isValued || path.contains(".Task.Slot")
     }
 }

@@ -45,6 +45,12 @@ extension ClusterTables {
         return !followsCopies(task) && Set(service.homes.values) == [home.id]
     }
 
+    /// Whether a replica waits for a folder that the others still use, so that a drain stops them together too.
+    func awaitsCommonFolders(_ service: Service) -> Bool {
+        tasks(of: service.id).contains { $0.isSchedulable && $0.status.cause == .folderUnavailable }
+            && commonPlace(of: service).isOfFolders
+    }
+
     /// The commands that take a task from its home to another node.
     public func wayOn(for task: ClusterTask, from home: Node) -> String {
         guard let spec = services[task.serviceID]?.spec else { return "" }

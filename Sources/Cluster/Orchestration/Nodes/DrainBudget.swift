@@ -56,7 +56,7 @@ extension ClusterTables {
     /// Nil unless a drain would use up some of a budget by stopping the task.
     fileprivate func drainBudget(of task: ClusterTask) -> (Service, Int)? {
         guard task.status.isServing, isDrained(task), let service = services[task.serviceID],
-            let budget = service.spec.disruptionBudget, !sharesStickyFolders(task),
+            let budget = service.spec.disruptionBudget, !sharesStickyFolders(task), !awaitsCommonFolders(service),
             // With start-first, the successor serves already.
             !tasks(in: TaskSlot(of: task)).contains(where: { $0.id != task.id && isUp($0) && !isLeaving($0) })
         else { return nil }

@@ -132,6 +132,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
                     || before.spec.volumeTie != after.spec.volumeTie || before.volumeBindings != after.volumeBindings
                     || before.spec.commonVolumes != after.spec.commonVolumes
+                    || before.spec.commonFolders != after.spec.commonFolders
                     || before.updateConfig.order != after.updateConfig.order
                     || before.spec.backupLabels != after.spec.backupLabels
                 {

@@ -41,7 +41,9 @@ extension SchedulingRound {
             placeAlone(task) { _ in [] }
             return true
         }
-        let isShared = fixed == nil && !needs.contains { $0.isOfSlot || $0.source.contains("{{") }
+        // The first of the replicas that share folders is placed like a single one, and the others join it.
+        let isFirst = isFirstReplica(task)
+        let isShared = fixed == nil && !isFirst && !needs.contains { $0.isOfSlot || $0.source.contains("{{") }
         var (plan, answers) = (isShared ? folders.shared[version] : nil, PathSurvey.Answers())
         if plan == nil { (plan, answers) = survey(needs, and: hints, of: task, service.spec, only: fixed) }
         guard let plan else {
@@ -72,7 +74,7 @@ extension SchedulingRound {
             data[task.id]?.claims[.folder] = nil
         }
         let isRanked =
-            service.spec.mode == .replicated(1) || task.isOfJob || plan.creates
+            service.spec.mode == .replicated(1) || isFirst || task.isOfJob || plan.creates
             || service.spec.isSticky && plan.rules.contains(where: \.isReleased)
         if !isRanked, plan.allowed.count == loads.count { return false }
         folders.allowed = Set(plan.allowed.keys)
@@ -132,7 +134,13 @@ extension SchedulingRound {
         let fitting =
             task.nodeID.map { [$0] }
             ?? loads.filter { $0.node.status.wasSeen && demand.mismatch(with: $0.node) == nil }.map(\.id)
-        var rules = needs.map { FolderRule($0, of: task, spec, fitting: fitting, records: records, tables, now: now) }
+        let place = findCommonPlace(of: task.serviceID)
+        let replicasNode = place.isOfFolders && fixed == nil ? nodeOfReplicas(beside: task) : nil
+        var rules = needs.map {
+            FolderRule(
+                $0, of: task, spec, fitting: fitting, records: records, place: place, replicasNode: replicasNode,
+                tables, now: now)
+        }
         var questions: [NodeID: Set<String>] = [:]
         for node in fitting { questions[node] = Set(hints) }
         for (node, path) in rules.flatMap(\.questions) { questions[node, default: []].insert(path) }
@@ -142,7 +150,8 @@ extension SchedulingRound {
         let only = fixed.map { loads[$0].id }
         let candidates = only.map { [$0] } ?? fitting
         // Neither a silent node nor a copy delays a task that returns to its files.
-        if spec.mode == .replicated(1), let home = only ?? task.preferredNode ?? data[task.id]?.preferredHome,
+        if spec.mode == .replicated(1) || isFirstReplica(task),
+            let home = only ?? task.preferredNode ?? data[task.id]?.preferredHome,
             isOpen(home, to: task), rules.allSatisfy({ $0.state(on: home).content == .filled }),
             case let plan = PathPlan(rules, among: [home]), plan.waits.isEmpty
         {

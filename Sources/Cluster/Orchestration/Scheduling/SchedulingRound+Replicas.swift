@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Keeps the replicas that mount the same local volumes on one node; see ``CommonPlace``.
+/// Keeps the replicas that mount the same local volumes or written folders on one node; see ``CommonPlace``.
 extension SchedulingRound {
     /// Records a spread service, because the placement of its tasks may bring them together for a while.
     mutating func findCommonPlace(of id: ServiceID) -> CommonPlace {
@@ -15,6 +15,17 @@ extension SchedulingRound {
             batch.add(.update(.service(service), bySpec: false))
         }
         return place
+    }
+
+    /// The node of the service's tasks, including those of this round, unless they have to leave it.
+    func nodeOfReplicas(beside task: ClusterTask) -> NodeID? {
+        guard let service = tables.services[task.serviceID] else { return nil }
+        return tables.fittingNodesOfReplicas(of: service).first(where: \.isInService)?.id ?? newPlaces[service.id]
+    }
+
+    /// Whether the task decides on which node the replicas share their folders.
+    mutating func isFirstReplica(_ task: ClusterTask) -> Bool {
+        findCommonPlace(of: task.serviceID).isOfFolders && nodeOfReplicas(beside: task) == nil
     }
 
     /// Lets a new replica wait while the volumes change nodes: the source must not get another writer.

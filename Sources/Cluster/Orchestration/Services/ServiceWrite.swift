@@ -116,6 +116,10 @@ extension ServiceUpdates {
         var updated = updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
             .keepingRollbackTarget(of: service, in: tables, now: now).revived(in: tables)
         if spec.mode == .replicated(1), !spec.isAutoscaled { updated.isSpread = false }
+        // Replicas that were spread with their folders still share their first volume.
+        if service.spec.task.container.mounts.allSatisfy({ $0.folderName == nil }), !spec.commonVolumes.isEmpty {
+            updated.isSpread = false
+        }
         // No outdated task would begin the update, which watches the new ones.
         if updated.update == nil, updated.taskVersion != service.taskVersion, !spec.mode.isJob,
             tables.awaitsDeployment(service)

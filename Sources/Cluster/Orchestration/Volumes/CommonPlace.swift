@@ -2,28 +2,37 @@ public import ClusterModel
 public import ClusterState
 import Primitives
 
-/// Where a service's replicas run if they mount the same local volumes. They see the same files only on one node.
+/// Where a service's replicas run if they mount the same local volumes or written folders. They see the same files only
+/// on one node.
 enum CommonPlace: Equatable {
-    /// The service has one replica, or no such volumes.
+    /// The service has one replica, or no such volumes or folders.
     case free
-    /// The replicas have these volumes on several nodes already, and go on spreading.
+    /// The replicas have these files on several nodes already, and go on spreading.
     case spread
     /// No node has reported the volumes yet.
     case open
     case node(NodeID)
+    /// The replicas have no such volumes, but these written folders. Only the nodes' answers show who has the files, so
+    /// ``FolderRule`` chooses the node.
+    case folders([String])
 
     var isOneNode: Bool { self != .free && self != .spread }
+    var isOfFolders: Bool { if case .folders = self { true } else { false } }
 }
 
 extension ClusterTables {
     /// Whether all replicas run on the node of their common volumes, and wait for it.
-    public func keepsTogether(_ service: Service) -> Bool { commonPlace(of: service).isOneNode }
+    public func keepsTogether(_ service: Service) -> Bool {
+        if service.spec.commonVolumes.isEmpty { return false }
+        let place = commonPlace(of: service)
+        return place.isOneNode && !place.isOfFolders
+    }
 
     /// Reads all nodes and the service's tasks, unless its spec or record decides.
     func commonPlace(of service: Service) -> CommonPlace {
         guard case .replicated(2...) = service.spec.mode, !isMutant("REPLICAS_SPLIT") else { return .free }
         let names = commonVolumes(of: service)
-        if names.isEmpty { return .free }
+        if names.isEmpty { return placeOfFolders(of: service) }
         if service.isSpread || names.contains(where: { cluster?.awaited[$0]?.nodes ?? 0 > 1 }) { return .spread }
         let isAwaited = names.contains(where: awaitsBackup(of:))
         var holders: [NodeID: [NodeVolume]] = [:]
@@ -57,6 +66,32 @@ extension ClusterTables {
         if isUsedApart && !haveOneOrigin(holders.values) || restored.count > 1 { return .spread }
         let ranks = holders.map { node, volumes in (volumes.count, volumes.map(\.usedAt).max() ?? .zero, node) }
         return ranks.max(by: <).map { .node($0.2) } ?? .open
+    }
+
+    private func placeOfFolders(of service: Service) -> CommonPlace {
+        let paths = service.spec.commonFolders
+        if paths.isEmpty || isMutant("FOLDER_REPLICAS_SPLIT") { return .free }
+        if service.isSpread { return .spread }
+        let records = storedVolumes { $0.folder != nil && paths.contains($0.name) }
+        let written = Set(records.filter { isWritten($0, for: service) }.map(\.name))
+        if written.isEmpty { return .free }
+        return fittingNodesOfReplicas(of: service).count > 1 ? .spread : .folders(written.sorted())
+    }
+
+    /// Whether the service has written to the folder, or another one that stays with it.
+    private func isWritten(_ record: StoredVolume, for service: Service) -> Bool {
+        guard let folder = record.folder else { return false }
+        if record.service == service.spec.name {
+            return folder.hasWrites || tasks(of: service.id).contains { $0.hasWritten(to: record, self) }
+        }
+        guard folder.hasWrites, let writer = services[folder.serviceID] else { return false }
+        return writer.spec.staysWithFolders && !writer.isSpread
+    }
+
+    /// The nodes of the active tasks, except for those that an update leaves because of its new placement.
+    func fittingNodesOfReplicas(of service: Service) -> [Node] {
+        let used = Set(activeTasks(of: service.id).compactMap(\.nodeID))
+        return used.sorted().compactMap { nodes[$0] }.filter { $0.satisfies(service.spec.task.placement) }
     }
 
     /// The sorted names of the service's ``ServiceSpec/commonVolumes`` that are folders, and that a service writes to.
@@ -113,7 +148,9 @@ extension ClusterTables {
     /// Says where further replicas run, if other nodes would take them.
     public func warningsOfCommonVolumes(in spec: ServiceSpec, of existing: Service?) -> [String] {
         func mostReplicas(_ spec: ServiceSpec) -> UInt64 {
-            guard case .replicated(let replicas) = spec.mode, !spec.commonVolumes.isEmpty else { return 0 }
+            guard case .replicated(let replicas) = spec.mode,
+                !spec.commonVolumes.isEmpty || !spec.commonFolders.isEmpty
+            else { return 0 }
             return max(replicas, spec.autoscaling?.replicas.upperBound ?? 0)
         }
         guard mostReplicas(spec) > max(1, existing.map { mostReplicas($0.spec) } ?? 0),
@@ -124,12 +161,20 @@ extension ClusterTables {
         service.spec.mode = .replicated(mostReplicas(spec))
         let place = commonPlace(of: service)
         guard place.isOneNode else { return [] }
-        let node = if case .node(let id) = place, let name = nodes[id]?.hostname { "node " + name } else { "one node" }
-        let names = commonVolumes(of: service)
+        var home: Node?
+        var names = commonVolumes(of: service)
+        if case .node(let id) = place { home = nodes[id] }
+        if case .folders(let paths) = place {
+            home = fittingNodesOfReplicas(of: service).first
+            names = paths
+        }
+        let node = home.map { "node " + $0.hostname } ?? "one node"
+        let kind = (place.isOfFolders ? "folder" : "volume") + (names.count == 1 ? "" : "s")
+        let exception = place.isOfFolders ? ", unless other nodes mount the same files" : ""
         return [
-            "all replicas of \(spec.name) run on \(node), because they share the "
-                + "\(names.count == 1 ? "volume" : "volumes") \(names.joined(separator: ", ")). If each node may have "
-                + "its own files, as with a cache, set `x-sticky: false` (the label \(SlotHomes.label)=false)"
+            "all replicas of \(spec.name) run on \(node), because they share the \(kind) "
+                + "\(names.joined(separator: ", "))\(exception). If each node may have its own files, as with a cache, "
+                + "set `x-sticky: false` (the label \(SlotHomes.label)=false)"
         ]
     }
 }
