@@ -150,7 +150,7 @@ struct Withdrawals: Sendable {
         laggards[node] = laggard
     }
 
-    /// Stops waiting for a node that is down or never acknowledges.
+    /// Stops waiting for a node that is down.
     mutating func forget(_ node: NodeID) {
         if laggards.removeValue(forKey: node) != nil { hasNews = true }
     }

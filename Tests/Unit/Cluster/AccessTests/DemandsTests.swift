@@ -80,9 +80,4 @@ import Testing
         try teams.record(of: "shop-new") { $0.source = source }
         #expect(teams.lifts(TwoTeams.spec("shop-new")).count == 3)
     }
-
-    @Test func olderManagersCannotReadThem() throws {
-        let record = try #require(try demanding().tables.stack(named: "shop"))
-        #expect(Transaction([.create(.stack(record))], time: .zero).features.contains(.demand))
-    }
 }

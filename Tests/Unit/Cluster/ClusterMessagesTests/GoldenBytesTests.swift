@@ -43,8 +43,7 @@ import Testing
         }
     }
 
-    /// Covers the format that all manager versions read, and the shorter format for newer managers.
-    @Test(arguments: [1, 3] as [UInt8]) func transactions(format: UInt8) throws {
+    @Test func transactions() throws {
         let task = CompleteObjects.task
         var changes = CompleteObjects.all.map(Change.create)
         changes += CompleteObjects.all.map { .update($0, bySpec: true) }
@@ -57,9 +56,7 @@ import Testing
         transaction.id = 301
         transaction.refusesConflicts = true
         transaction.earlierAttempt = 302
-        try check("transaction-\(format)", transaction, now: transaction.encoded(for: format)) {
-            try Transaction(encoded: $0)
-        }
+        try check("transaction", transaction, now: transaction.encoded()) { try Transaction(encoded: $0) }
     }
 
     @Test func snapshots() throws {

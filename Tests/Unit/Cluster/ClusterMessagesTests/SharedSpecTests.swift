@@ -15,7 +15,7 @@ import Testing
         try ClusterTask(serialized: bytes, name: "task", specs: &specs)
     }
 
-    @Test(arguments: 0..<10 as Range<UInt64>) func aKeptEncodingChangesNeitherBytesNorFeatures(seed: UInt64) {
+    @Test(arguments: 0..<10 as Range<UInt64>) func aKeptEncodingChangesNoBytes(seed: UInt64) {
         var made = RandomObjects(seed: seed)
         for _ in 0..<20 {
             let plain = made.task()
@@ -26,8 +26,6 @@ import Testing
             )
             #expect(kept == plain && kept.hashValue == plain.hashValue)
             #expect(second.encoded() == first.encoded())
-            #expect(second.encoded(for: 3) == first.encoded(for: 3))
-            #expect(second.features == first.features)
             var meter = SizeMeter()
             #expect(meter.estimatedBytes(of: plain) == plain.estimatedBytes)
             #expect(meter.estimatedBytes(of: kept) == plain.estimatedBytes)
@@ -41,16 +39,18 @@ import Testing
         #expect(changed.serialized() == task(image: "v2").serialized())
     }
 
-    @Test(arguments: [1, 3] as [UInt8]) func entriesAreTheSameWithACache(format: UInt8) throws {
+    /// Entries of the first formats have a spec in each task.
+    @Test(arguments: [false, true]) func entriesAreTheSameWithACache(sharesSpecs: Bool) throws {
         var made = RandomObjects(seed: 1)
         var specs = SpecCache()
         for _ in 0..<30 {
             let transaction = Transaction([made.change(), .create(.task(made.task()))], time: .zero)
-            let bytes = transaction.encoded(for: format)
+            let context = TransactionContext(sharesSpecs: sharesSpecs)
+            let bytes = transaction.serialized(after: [StateFormat.current], context: context)
             let first = try Transaction(encoded: bytes, specs: &specs)
             let second = try Transaction(encoded: bytes, specs: &specs)
             #expect(first == transaction && second == transaction)
-            #expect(second.encoded(for: format) == bytes)
+            #expect(second.encoded() == transaction.encoded())
             guard case .create(.task(let one)) = first.changes[1], case .create(.task(let other)) = second.changes[1]
             else { throw Failure(.internal, "the second change creates no task") }
             #expect(one.sharedSpec.place == other.sharedSpec.place)
@@ -98,15 +98,5 @@ import Testing
         #expect(specs.count <= 2 + SpecCache.spareSpecs)
         let again = try decoded(bytes, &specs)
         withExtendedLifetime(steady) { #expect(again.sharedSpec.place == steady.sharedSpec.place) }
-    }
-
-    @Test func onlyTransactionsOfTasksAreJudgedByTheirEntrysFormat() {
-        var canary = task(image: "v1")
-        canary.isCanary = true
-        let change = Change.create(.task(canary))
-        let transaction = Transaction([change], time: .zero)
-        #expect(transaction.features(above: 3, entryFormat: transaction.encoded(for: 3).first) == [.frontDoor])
-        let mixed = Transaction([change, .delete(.config(ConfigID(value: 1)), version: nil)], time: .zero)
-        #expect(mixed.features(above: 3, entryFormat: 3) == [.frontDoor])
     }
 }

@@ -47,23 +47,11 @@ import Testing
         #expect(status.cause == .other)
     }
 
-    @Test func aReportWithACauseNeedsTheNewFormat() {
-        var status = TaskStatus(state: .failed)
-        status.cause = .nonZeroExit
-        #expect(Transaction([.observeTask(TaskID(value: 1), status)], time: .zero).features == [.cause])
-    }
-
     @Test func aFailureKeepsItsCauseBetweenNodes() throws {
         let sent = Failure.noSuchContainer("web.1").prefixed("cannot connect")
         let received = try Failure(serialized: sent.serialized())
         #expect(received.message == "cannot connect: No such container: web.1")
         #expect(received.refusalCause == Cause(RefusalCause.noSuchContainer, subject: "web.1"))
-    }
-
-    @Test func anOlderLeadersRefusalGetsItsCause() {
-        func cause(_ text: String) -> String { LegacyText.completing(Failure(.conflict, text)).refusalCause.name }
-        #expect(cause("update out of sequence: based on version 1, but the object is at version 2") == "stale-version")
-        #expect(cause("task abc may have been made by an earlier attempt, and removed since") == "other")
     }
 
     @Test func aTransferStatesItsCauseUntilItsFaultChanges() throws {
@@ -82,7 +70,6 @@ import Testing
         status.setError("exec", quoting: " /bin/größe: no such file")
         #expect(status.error == "exec /bin/größe: no such file" && status.unquotedError == "exec")
         #expect(try TaskStatus(serialized: status.serialized()).quote == " /bin/größe: no such file")
-        #expect(Transaction([.observeTask(TaskID(value: 1), status)], time: .zero).features == [.quote])
         let message = "paused: \(status.error); the old task runs on"
         #expect(message.dropping(lastBytes: Int(status.quotedBytes(in: message))) == "paused: exec")
         #expect(status.quotedBytes(in: "paused") == 0)

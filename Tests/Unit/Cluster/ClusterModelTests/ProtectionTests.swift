@@ -9,7 +9,6 @@ import Testing
         return try HTTPRoute.all(in: labels)[0]
     }
 
-    /// Otherwise older nodes could not join a new cluster.
     @Test func protectionsAreStoredAsLabels() throws {
         var spec = ClusterSpec(labels: ["a": "b"])
         spec.protections = .all
@@ -17,9 +16,6 @@ import Testing
         #expect(try ClusterSpec(serialized: spec.serialized()) == spec)
         var stored = labels
         #expect(Protections(takenFrom: &stored) == .all && stored == ["a": "b"])
-        var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
-        cluster.spec = spec
-        #expect(Transaction([.create(.cluster(cluster))], time: Timestamp(nanoseconds: 0)).features.isEmpty)
     }
 
     @Test func guardsAreReadInTheirStandardForm() throws {

@@ -43,8 +43,6 @@ import Testing
         #expect(MemoryLayout<Change>.stride <= 40)
     }
 
-    @Test func everyFeatureHasAMark() { #expect(StoredFeature.allCases.count <= Int(MessageMarks.capacity)) }
-
     @Test func marksAreDistinct() {
         for mark in 0..<MessageMarks.capacity {
             var (one, all) = (MessageMarks(), MessageMarks())

@@ -103,19 +103,16 @@ import Testing
         #expect(tables.lastRemoval == 14)
     }
 
-    /// A rejected transaction counts too, because it is in the log.
-    @Test mutating func theStateFormatIsTheHighestOfAllTransactions() throws {
-        var tables = ClusterTables()
-        var web = service("web")
-        _ = try tables.apply(Transaction([.create(.service(web))], time: time), at: 1).get()
-        #expect(tables.format == 1)
-        web.spec.task.limits.swapBytes = 0
-        #expect(
-            tables.apply(Transaction([.create(.service(web))], time: time), at: 2)
-                == .failure(.exists(.service(web.id))))
-        #expect(tables.format == 3)
-        _ = try tables.apply(Transaction([.create(.service(service("db")))], time: time), at: 3).get()
-        #expect(tables.format == 3)
+    @Test func theFormatIsAtLeastTheLastReleasesAndOnlyRises() throws {
+        var tables = ClusterTables(objects: [], index: 1, format: 1)
+        _ = try tables.apply(Transaction([.create(.service(service("web")))], time: time), at: 2).get()
+        #expect(tables.format == StateFormat.lastRelease && !tables.isUpgraded)
+        var raising = Transaction(time: time)
+        for format in [StateFormat.current, StateFormat.lastRelease] {
+            raising.raisesFormatTo = format
+            _ = try tables.apply(raising, at: tables.index + 1).get()
+            #expect(tables.isUpgraded)
+        }
     }
 
     @Test mutating func aManagerIsFoundByItsRaftID() throws {

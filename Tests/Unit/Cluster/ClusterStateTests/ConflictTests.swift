@@ -61,11 +61,9 @@ import Testing
         for id in [1, 2] as [UInt128] {
             #expect(apply([.create(.service(service(id, port(80))))], to: &tables, checks: false) == nil)
         }
-        #expect(tables.format == 1)
         var second = try #require(tables.service(named: "s2"))
         second.spec.mode = .replicated(3)
         #expect(apply([.update(.service(second), bySpec: true)], to: &tables) == nil)
-        #expect(tables.format == 4)
     }
 
     @Test func subnetsAndAddressesHaveOneOwner() throws {

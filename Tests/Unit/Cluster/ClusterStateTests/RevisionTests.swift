@@ -38,13 +38,4 @@ import Testing
         #expect(tables.revisions(of: own).isEmpty && tables.revisions.count == 1)
         #expect(tables.revisions(of: .stack("shop")).map(\.number) == [1])
     }
-
-    /// From then on, versions that would drop revisions are not admitted.
-    @Test func aRevisionRaisesTheStateFormat() throws {
-        var tables = ClusterTables()
-        try apply([.create(.service(web))], to: &tables)
-        #expect(tables.format == 1)
-        try apply([.create(.revision(revision(5, .stack("shop"), 1)))], to: &tables)
-        #expect(tables.format == StoredFeature.revision.format)
-    }
 }

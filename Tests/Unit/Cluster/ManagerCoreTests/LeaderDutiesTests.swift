@@ -21,7 +21,7 @@ import Testing
         _ node: NodeID, _ description: NodeDescription = NodeDescription(hostname: "n", resources: Resources())
     ) -> [LeaderDuties.Directive] {
         duties.onRegister(
-            duties.newSession(), node: node, marks: SessionMarks(), answers: false, description: description,
+            duties.newSession(), node: node, marks: SessionMarks(), description: description,
             address: "192.0.2.5", tables, now: start, wallClock: .zero)
     }
 
@@ -155,17 +155,12 @@ import Testing
         return changes
     }
 
-    @Test mutating func conditionsWaitForOlderNodesAndAreWrittenOnceAlsoAcrossLeaders() throws {
-        let version = StoredFeature.nodeCondition.since.description
-        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+    @Test mutating func conditionsAreWrittenOnceAlsoAcrossLeaders() throws {
         let (session, began) = (SessionID(value: 1), Timestamp(nanoseconds: 7))
         let reported = ["future", "disk", "disk"].map { NodeCondition(kind: .init(name: $0)) }
-        _ = register(node, told)
+        _ = register(node)
+        _ = try store()
         _ = duties.onConditions(session, reported, tables, wallClock: began)
-        _ = register(NodeID(value: 6), told)
-        let upgrades = try store()
-        #expect(tables.nodes[node]?.conditions == [])
-        _ = duties.beginPass(upgrades, tables, now: start, wallClock: began)
         let changes = try store()
         #expect(changes.map { tables.nodesAffected(by: $0) } == [.nobody])
         let stored = ["disk", "future"].map { NodeCondition(kind: .init(name: $0), since: began) }
@@ -173,7 +168,7 @@ import Testing
 
         duties = LeaderDuties(hostRoutes: [], mtu: 1398)
         _ = duties.begin(tables, now: start)
-        _ = register(node, told)
+        _ = register(node)
         _ = try store()
         #expect(tables.nodes[node]?.conditions == stored)
         _ = duties.onConditions(session, reported, tables, wallClock: began + .seconds(9))
@@ -183,114 +178,50 @@ import Testing
         #expect(tables.nodes[node]?.conditions == [])
     }
 
-    @Test(arguments: [StoredFeature.nodeCondition, .diskUser])
-    mutating func aDisksUsersAreStoredOnlyIfEveryNodeReadsThem(newest: StoredFeature) throws {
-        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: newest.since.description)
-        var condition = NodeCondition(kind: .disk)
-        condition.diskUsers = [DiskUser(name: "data", bytes: 1, inodes: 1)]
-        _ = register(node, told)
-        _ = register(NodeID(value: 6), told)
-        _ = try store()
-        _ = duties.onConditions(SessionID(value: 1), [condition], tables, wallClock: .zero)
-        _ = try store()
-        #expect(tables.nodes[node]?.conditions.map(\.diskUsers.count) == [newest == .diskUser ? 1 : 0])
-    }
-
-    /// Older managers would drop the port, and their state would diverge.
-    @Test mutating func aNodesPortIsStoredOnceEveryNodeReadsIt() throws {
-        let version = StoredFeature.agentPort.since.description
-        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version, agentPort: 2378)
-        func storedPort(_ transaction: Transaction?) -> UInt16? {
-            guard case .observeNode(_, _, let description)? = transaction?.changes.first else { return nil }
-            return description?.agentPort
-        }
-        let isEnd = { (directive: LeaderDuties.Directive) in if case .end = directive { true } else { false } }
-        _ = register(node, told)
-        let reports = duties.takeReports(at: .zero)
-        let first = try #require(reports)
-        #expect(storedPort(first) == nil)
-        duties.onReportsWritten()
-        var changes = try tables.apply(first, at: 2).get()
-        #expect(count(duties.beginPass(changes, tables, now: start, wallClock: .zero), isEnd) == 0)
-        // The other node is upgraded.
-        let other = NodeDescription(hostname: "o", resources: Resources(), engineVersion: version)
-        let upgrade = Change.observeNode(NodeID(value: 6), NodeStatus(state: .ready), other)
-        changes = try tables.apply(Transaction([upgrade], time: .zero), at: 3).get()
-        #expect(count(duties.beginPass(changes, tables, now: start, wallClock: .zero), isEnd) == 1)
-        _ = register(node, told)
-        let second = duties.takeReports(at: .zero)
-        #expect(storedPort(second) == 2378)
-    }
-
-    @Test mutating func listeningPortsAreReportedAgainOnceEveryNodeReadsThem() throws {
-        var withheld = WithheldFacts()
-        let session = SessionID(value: 1)
-        var status = TaskStatus(state: .running, container: ContainerStatus(containerID: "c"))
-        status.container?.listeningPorts = [80]
-        for (version, isRead) in [("0.4.0", false), ("0.5.0", true)] {
-            let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
-            let upgrades = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
-            _ = try tables.apply(Transaction(upgrades, time: .zero), at: tables.index + 1).get()
-            let stored = withheld.readable([(task: TaskID(value: 1), status: status)], in: session, tables)
-            let due = withheld.takeDue(tables)
-            #expect(stored.first?.status.container?.listeningPorts == (isRead ? [80] : []))
-            #expect(due == (isRead ? [session] : []))
-        }
-    }
-
-    @Test mutating func identitiesAreStoredOnceEveryNodeReadsThem() throws {
-        var withheld = WithheldFacts()
-        let identity = VolumeIdentity(lineage: LineageID(value: 1))
-        let full = WithheldFacts.Volumes(
-            present: [NodeVolume(name: "a", usedAt: .zero, data: VolumeData(identity: identity))], removed: [identity])
-        let older = WithheldFacts.Volumes(present: [NodeVolume(name: "a", usedAt: .zero)], removed: [])
-        let steps: [(String, [WithheldFacts.Volumes])] = [
-            ("0.2.0", []), ("0.3.0", [older]), ("0.4.0", []), ("0.5.0", [full]), ("0.5.1", []),
-        ]
-        for (version, expected) in steps {
-            let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
-            let upgrades = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
-            _ = try tables.apply(Transaction(upgrades, time: .zero), at: tables.index + 1).get()
-            if version == "0.2.0" { _ = withheld.readable(full, of: NodeID(value: 1), tables) }
-            let due = withheld.takeVolumes(tables).map(\.volumes)
-            #expect(due == expected, "\(version)")
-        }
-    }
-
-    @Test(arguments: ["0.5.0", "0.6.0"]) mutating func longFreezesAreStoredIfEveryNodeReadsThem(version: String) throws
-    {
-        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
-        let reports = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
-        _ = try tables.apply(Transaction(reports, time: .zero), at: tables.index + 1).get()
-        var (withheld, volume) = (WithheldFacts(), NodeVolume(name: "a", usedAt: .zero))
-        volume.freezeCost = FreezeCost(duration: .seconds(2), readsWholeFiles: true)
-        let stored = withheld.readable(.init(present: [volume], removed: []), of: tables.nodes.sorted[0].id, tables)
-        #expect(stored?.present.map { $0.freezeCost != nil } == [version == "0.6.0"])
-    }
-
-    @Test mutating func theHighestCountOfACopyIsStoredOnceEveryNodeReadsIt() throws {
-        var withheld = WithheldFacts()
-        let node = try #require(tables.nodes.sorted.first).id
+    @Test mutating func theHighestCountOfACopyIsStored() throws {
         var volume = NodeVolume(
             name: "a", usedAt: .zero, copy: VolumeCopy(transfer: TransferID(value: 1), stage: .consistent),
             data: VolumeData(identity: VolumeIdentity(lineage: LineageID(value: 1))))
-        var stored: [NodeVolume] = []
-        let steps: [(version: String, reported: UInt64, expected: [UInt64])] = [
-            ("0.5.0", 8, [0, 0]), ("0.6.0", 9, [9, 0]), ("0.6.0", 4, [4, 9]), ("0.6.0", 5, [5, 9]),
-            ("0.6.0", 9, [9, 0]),
-        ]
-        for (version, reported, expected) in steps {
-            var told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
-            told.volumes = stored
-            let reports = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
-            _ = try tables.apply(Transaction(reports, time: .zero), at: tables.index + 1).get()
-            #expect(Transaction(reports.forOlderNodes, time: .zero).features(above: 5).isEmpty)
+        _ = register(node)
+        let steps: [(reported: UInt64, expected: [UInt64])] = [(9, [9, 0]), (4, [4, 9]), (5, [5, 9]), (9, [9, 0])]
+        for (reported, expected) in steps {
             volume.copy?.refreshes = reported
-            stored = withheld.readable(.init(present: [volume], removed: []), of: node, tables)?.present ?? []
-            let copy = try #require(stored.first?.copy)
-            #expect([copy.refreshes, copy.revertedFrom] == expected && stored.first?.data == volume.data)
+            _ = duties.onVolumes(SessionID(value: 1), [volume], tables)
+            _ = try store()
+            let stored = try #require(tables.nodes[node]?.description?.volumes?.first)
+            #expect([stored.copy?.refreshes, stored.copy?.revertedFrom] == expected.map(Optional.some))
+            #expect(stored.data == volume.data)
         }
-        #expect(tables.format == 6)
+    }
+
+    @Test mutating func newFieldsAreReportedAgainOnceTheFormatIsRaised() throws {
+        let task = ClusterTask(
+            id: TaskID(value: 1), serviceID: ServiceID(value: 1), slot: 1, nodeID: node, name: "t", serviceName: "web",
+            serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "v1")),
+            status: TaskStatus(state: .assigned))
+        tables = ClusterTables(
+            objects: Array(tables.objects) + [.task(task)], index: 1, format: StateFormat.lastRelease)
+        _ = duties.begin(tables, now: start)
+        var copy = NodeVolume(
+            name: "a", usedAt: .zero, data: VolumeData(identity: VolumeIdentity(lineage: LineageID(value: 1))))
+        copy.data?.expiresAt = .zero
+        var status = TaskStatus(state: .running, container: ContainerStatus(containerID: "c"))
+        status.container?.writtenBinds = ["/data"]
+        let isEnd = { (directive: LeaderDuties.Directive) in if case .end = directive { true } else { false } }
+        for (session, expected) in [(1, 0), (2, 1)] as [(UInt64, Int)] {
+            _ = register(node, NodeDescription(hostname: "n", resources: Resources(), volumes: [copy]))
+            _ = duties.onStatuses(
+                SessionID(value: session), [(task: task.id, status: status)], tables, wallClock: .zero)
+            _ = try store()
+            #expect(tables.nodes[node]?.oldCopies.count == expected && tables.nodes[node]?.description?.volumes == [])
+            #expect(tables.tasks[task.id]?.status.state == .running)
+            #expect(tables.tasks[task.id]?.status.writtenBinds.count == expected)
+            var raising = Transaction(time: .zero)
+            raising.raisesFormatTo = StateFormat.current
+            _ = try tables.apply(raising, at: tables.index + 1).get()
+            let directives = duties.beginPass([], tables, now: start, wallClock: .zero)
+            #expect(count(directives, isEnd) == 1 - expected)
+        }
     }
 
     /// A volume that a database has had mounted for a year has an old `usedAt`.
@@ -303,36 +234,17 @@ import Testing
         #expect(volumes.contains { $0.name == "data" } && !volumes.contains { $0.name == "x0" })
     }
 
-    @Test mutating func aNodesVolumesAreStoredOnceEveryNodeReadsThem() throws {
-        let version = StoredFeature.nodeVolume.since.description
+    @Test mutating func aNodesVolumesAreWrittenOnlyIfTheyChange() throws {
         let volumes = [NodeVolume(name: "data", usedAt: .zero, usedBy: "db.1")]
-        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version, volumes: volumes)
-        func stored(_ transaction: Transaction?) -> [NodeVolume]? {
-            guard case .observeNode(_, _, let description)? = transaction?.changes.first else { return nil }
-            return description?.volumes
-        }
-        let session = duties.newSession()
-        _ = duties.onRegister(
-            session, node: node, marks: SessionMarks(), answers: false, description: told, address: "192.0.2.5", tables,
-            now: start, wallClock: .zero)
-        var reports = duties.takeReports(at: .zero)
-        let first = try #require(reports)
-        #expect(stored(first) == nil)
-        duties.onReportsWritten()
-        _ = try tables.apply(first, at: 2).get()
+        _ = register(node, NodeDescription(hostname: "n", resources: Resources(), volumes: volumes))
+        _ = try store()
+        #expect(tables.nodes[node]?.description?.volumes == volumes)
+        let unchanged = duties.onVolumes(SessionID(value: 1), volumes, tables)
+        #expect(unchanged.isEmpty)
         let more = volumes + [NodeVolume(name: "more", usedAt: .zero)]
-        #expect(duties.onVolumes(session, more, tables).isEmpty && duties.takeReports(at: .zero) == nil)
-        let other = NodeDescription(hostname: "o", resources: Resources(), engineVersion: version)
-        let upgrade = Change.observeNode(NodeID(value: 6), NodeStatus(state: .ready), other)
-        let changes = try tables.apply(Transaction([upgrade], time: .zero), at: 3).get()
-        _ = duties.beginPass(changes, tables, now: start, wallClock: .zero)
-        reports = duties.takeReports(at: .zero)
-        #expect(stored(reports) == more)
-        duties.onReportsWritten()
-        #expect(duties.onVolumes(session, more, tables).isEmpty)
-        _ = duties.onVolumes(session, volumes, tables)
-        reports = duties.takeReports(at: .zero)
-        #expect(stored(reports) == volumes)
+        _ = duties.onVolumes(SessionID(value: 1), more, tables)
+        _ = try store()
+        #expect(tables.nodes[node]?.description?.volumes == more)
     }
 
     @Test func aBacklogOverflowRequestsAFullRescan() {

@@ -277,9 +277,10 @@ import Testing
         try world.settle(.replicas, .allocation, .scheduling)
         try world.playAgents()
         let old = try #require(world.active(web).first)
-        // With an older manager in the cluster, the old task stops immediately.
-        try world.earlierManager()
         try world.update(web) { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8081)] }
+        // The old task stops once its successor is prepared.
+        try world.settle(.replicas, .updates, .allocation, .scheduling)
+        try world.playAgents()
         world.wait(.seconds(1))
         let other = try world.service("other") { $0.ports = [PortConfig(targetPort: 1, publishedPort: 8080)] }
         try world.settle(.replicas, .updates, .allocation)

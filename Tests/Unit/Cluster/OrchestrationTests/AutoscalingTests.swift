@@ -14,10 +14,7 @@ import Testing
 
     init() throws {
         world = try World()
-        let node = try world.node("n1", cpus: 64)
-        var description = try #require(node.description)
-        description.engineVersion = EngineVersion.current.description
-        try world.apply([.observeNode(node.id, node.status, description)])
+        try world.node("n1", cpus: 64)
     }
 
     /// Creates a service with a target of half a CPU per task.
@@ -108,12 +105,6 @@ import Testing
         try world.update(web) { $0.mode = .replicated(0) }
         #expect(try world.stored(web).autoscale == nil)
         #expect(try pass(web, using: nil, times: 3) == [0])
-    }
-
-    @Test mutating func autoscalingIsOffWhileOlderNodesExist() throws {
-        try world.node("old")
-        let web = try web(1) { $0.labels[AutoscaleRule.Label.minimum.name] = "3" }
-        #expect(try pass(web, using: nil, times: 2) == [1])
     }
 
     /// Rolling back the image does not roll back the load.

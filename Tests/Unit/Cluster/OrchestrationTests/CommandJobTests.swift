@@ -15,10 +15,6 @@ import Testing
 
     init() throws {
         var world = try World(nodes: 1)
-        let node = try #require(world.tables.nodes.sorted.first)
-        var description = node.description
-        description?.engineVersion = EngineVersion.current.description
-        try world.apply([.observeNode(node.id, node.status, description)])
         let web = try world.service("web", mode: .replicated(1))
         let job = try CommandJob(["sh"]).job(ServiceID(value: 77_777), for: web, in: world.tables, now: world.now).job
         try world.create(.service(job))

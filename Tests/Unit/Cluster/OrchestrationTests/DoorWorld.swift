@@ -22,7 +22,6 @@ struct DoorWorld {
         for name in ["n1", "n2"] {
             let node = try world.node(name, labels: [FrontDoor.entryLabel: "true"])
             var description = try #require(node.description)
-            description.engineVersion = EngineVersion.current.description
             description.frontDoor = DoorStatus(isServing: true)
             try world.apply([.observeNode(node.id, node.status, description)])
         }

@@ -10,20 +10,10 @@ import Testing
     private var world: World
     private var random = SeededRandom(seed: 5)
 
-    init() throws {
-        world = try World(nodes: 1)
-        try upgrade(EngineVersion.current.description)
-    }
+    init() throws { world = try World(nodes: 1) }
 
     private var web: Service { get throws { try #require(world.tables.service(named: "web")) } }
     private var stack: RevisionHistory { RevisionHistory(ofStack: "shop", in: world.tables, now: world.now) }
-
-    private mutating func upgrade(_ version: String) throws {
-        for node in world.tables.nodes.sorted {
-            let description = NodeDescription(hostname: node.hostname, resources: Resources(), engineVersion: version)
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
-    }
 
     /// Makes the writes of `swarmctl stack deploy`, and lets the cluster work.
     private mutating func deploy(_ image: String, _ change: (inout ServiceSpec) -> Void = { _ in }) throws {
@@ -126,12 +116,5 @@ import Testing
         try world.update(web) { $0.task.forceUpdate += 1 }
         try work(failing: "v2")
         #expect(try web.isUpdatePaused && failed(stack) == [])
-    }
-
-    @Test mutating func marksAreStoredOnlyOnceAllNodesReadThem() throws {
-        try upgrade("0.4.0")
-        for image in ["v1", "bad1", "bad2"] { try deploy(image) }
-        #expect(world.tables.revisions(of: .stack("shop")).map(\.failed) == [[], [], []])
-        #expect(failed(stack) == [3])
     }
 }

@@ -14,11 +14,6 @@ import Testing
 
     init() throws {
         world = try World(nodes: 2)
-        for node in world.tables.nodes.sorted {
-            var description = try #require(node.description)
-            description.engineVersion = EngineVersion.current.description
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
         web = try world.service(mode: .replicated(2)) {
             let source = Mount.Source.bind(path: Self.path, propagation: .rprivate, createsSource: false)
             $0.task.container.mounts = [Mount(source: source, target: "/uploads")]

@@ -51,10 +51,6 @@ import Testing
     }
 
     @Test mutating func eachRunIsStoppedAtItsOwnTimeout() throws {
-        let node = try #require(world.tables.nodes.sorted.first)
-        var description = node.description
-        description?.engineVersion = EngineVersion.current.description
-        try world.apply([.observeNode(node.id, node.status, description)])
         try set(.allow)
         try world.update(job) { $0.labels["swarm.job.timeout"] = "25h" }
         let expected = [("01T03:00:00", 1), ("02T03:00:00", 2), ("02T03:59:59", 2), ("02T04:00:00", 1)]

@@ -198,20 +198,6 @@ import Testing
         }
     }
 
-    @Test func jobsAreRejectedUntilAllNodesSupportThem() throws {
-        var world = try World()
-        let node = try world.node("n1")
-        let description = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.1.0")
-        try world.apply([.observeNode(node.id, node.status, description)])
-        let spec = ServiceSpec(name: "job", task: TaskSpec(container: ContainerSpec(image: "a")), mode: .globalJob)
-        let service = ServiceUpdates.created(ServiceID(value: 1), spec, now: world.now)
-        let features = Transaction([.create(.service(service))], time: world.now).features
-        #expect(features == [.job])
-        #expect(
-            StoredFeature.refusal(of: features, in: world.tables)?.message.hasPrefix(
-                "a job needs version 0.2.0 on every node: node n1 runs 0.1.0") == true)
-    }
-
     @Test func invalidJobSpecsAreRejected() throws {
         var world = try World(nodes: 1)
         func refusal(_ mode: ServiceMode, _ labels: [String: String] = [:], existing: Service? = nil) -> String {

@@ -12,14 +12,7 @@ import Testing
     private let ingress = NetworkID(value: 501)
 
     init() throws {
-        world = try World()
-        for number in 1...3 {
-            let node = try world.node("n\(number)")
-            let description = NodeDescription(
-                hostname: "n\(number)", resources: Resources(nanoCPUs: 8_000_000_000, memoryBytes: 1 << 33),
-                engineVersion: "0.2.0")
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
+        world = try World(nodes: 3)
         try world.create(.network(Network(id: net, spec: NetworkSpec(name: "net"))))
         try world.create(.network(Network(id: ingress, spec: NetworkSpec(name: "ingress", isIngress: true))))
     }

@@ -20,9 +20,7 @@ import Testing
         try world.create(.network(Network(id: lan, spec: spec)))
         let other = NetworkSpec(name: "back", subnet: IPv4Network("10.1.0.0/24"))
         try world.create(.network(Network(id: back, spec: other)))
-        let node = try world.node("n1")
-        let description = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.2.0")
-        try world.apply([.observeNode(node.id, node.status, description)])
+        try world.node("n1")
     }
 
     /// An overlay with that subnet would hide hosts that the nodes can reach.
@@ -65,16 +63,5 @@ import Testing
         #expect(fault([lan, back], publish) == "" && fault([lan, PredefinedNetwork.bridge.id], publish) == "")
         func keep(_ spec: inout ServiceSpec) { spec.labels = [ClientAddress.label: ClientAddress.keep] }
         #expect(fault([back, lan], keep).contains("cannot be used in the macvlan network lan"))
-    }
-
-    @Test func macvlanIsRejectedUntilAllNodesSupportIt() throws {
-        let network = try #require(world.tables.networks[lan])
-        #expect(Transaction([.create(.network(network))], time: world.now).features.contains(.macvlan))
-        var former = try World()
-        let old = try former.node("n2")
-        let description = NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.1.0")
-        try former.apply([.observeNode(old.id, old.status, description)])
-        let refusal = StoredFeature.refusal(of: [.macvlan], in: former.tables)
-        #expect(refusal?.message.hasPrefix("a macvlan network") == true)
     }
 }

@@ -14,11 +14,6 @@ import Testing
 
     init() throws {
         world = try World(nodes: 3)
-        for node in world.tables.nodes.sorted {
-            var description = node.description
-            description?.engineVersion = EngineVersion.current.description
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
         var spec = NetworkSpec(name: "back")
         spec.subnet = IPv4Network("10.9.0.0/28")
         try world.create(.network(Network(id: network, spec: spec)))

@@ -77,27 +77,6 @@ import Testing
         #expect(world.active(agent).map(\.nodeID) == [nodes[0].id])
     }
 
-    @Test func aTaskWaitsForANodeWhoseVersionSupportsItsSpec() throws {
-        var world = try World(nodes: 2)
-        let nodes = world.tables.nodes.sorted
-        for node in nodes { try describe(node, in: &world) { $0.engineVersion = "0.2.0" } }
-        let plain = try world.service("plain")
-        let web = try world.service { $0.task.container.command = [""] }
-        let router = try world.service("router") {
-            $0.task.container.sysctls = ["net.ipv4.conf.eth0.arp_ignore": "1"]
-        }
-        for service in [plain, web, router] { try world.task(of: service, .pending) }
-        try world.run(.scheduling)
-        #expect(world.active(plain).map(\.nodeID) != [nil])
-        for service in [web, router] {
-            let errors = world.active(service).map(\.status.error)
-            #expect(errors == ["no suitable node (too old a version of swarmd on 2 nodes)"])
-        }
-        try describe(nodes[1], in: &world) { $0.engineVersion = "0.3.0" }
-        try world.run(.scheduling)
-        #expect((world.active(web) + world.active(router)).map(\.nodeID) == [nodes[1].id, nodes[1].id])
-    }
-
     /// An outdated reason would mislead the user.
     @Test func aPendingTaskReportsItsCurrentObstacle() throws {
         var world = try World()

@@ -98,16 +98,4 @@ import Testing
         #expect(world.active(both).map { $0.networks.map(\.network) } == [[back]])
         #expect(try world.stored(host).virtualIPs == [])
     }
-
-    /// An older node would put the service into a separate network.
-    @Test mutating func predefinedNetworksAreRejectedUntilAllNodesSupportThem() throws {
-        let service = Service(id: ServiceID(value: 9), spec: spec([PredefinedNetwork.host.id]))
-        let features = Transaction([.create(.service(service))], time: world.now).features
-        #expect(features == [.predefinedNetwork])
-        let refusal = StoredFeature.refusal(of: features, in: world.tables)
-        #expect(refusal?.message.hasPrefix("a service in the network bridge, host or none needs version ") == true)
-        #expect(
-            Transaction([.create(.service(Service(id: service.id, spec: spec([back]))))], time: world.now).features
-                == [])
-    }
 }

@@ -306,16 +306,6 @@ import Testing
         #expect(world.active(web).map { $0.networks.map(\.address) } == [[address]])
     }
 
-    /// An older leader would never start a task that waits for the old one.
-    @Test func withAnOlderManagerTheOldTaskStopsImmediately() throws {
-        var (world, web) = try running()
-        try world.earlierManager()
-        try world.update(web) { $0.task.container.image = "v2" }
-        try settle(&world)
-        #expect(world.active(web).map(\.spec.container.image) == ["v2"])
-        #expect(world.active(web).map(\.desiredState) == [.ready])
-    }
-
     @Test(arguments: [UpdateOrder.stopFirst, .startFirst], [1, 5])
     func aGlobalUpdatePausesForRejectingNodesAfterTheOthersAreUpdated(order: UpdateOrder, rejecting: Int) throws {
         var world = try World(nodes: 5)

@@ -18,14 +18,6 @@ import Testing
         self.world = world
     }
 
-    private mutating func upgrade() throws {
-        for node in world.tables.nodes.sorted {
-            var description = node.description
-            description?.engineVersion = EngineVersion.current.description
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
-    }
-
     private mutating func run(seconds: Int = 20) throws {
         for _ in 0..<seconds {
             try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling, .reaping)
@@ -57,7 +49,6 @@ import Testing
     private var told: [[UInt16]?] { world.active(web).map { $0.predecessorPorts?.ports } }
 
     @Test mutating func newTasksAreToldThePortsOfTheLastGoodVersion() throws {
-        try upgrade()
         try run()
         try world.update(web) { $0.task.container.image = "v2" }
         try run()
@@ -75,7 +66,6 @@ import Testing
     @Test(arguments: [true, false])
     mutating func withoutAPredecessorOnlyAStatedStartPeriodEndsTheWaitForARoute(isStated: Bool) throws {
         ports["v1"] = []
-        try upgrade()
         try run()
         try world.update(web) {
             ($0.task.container.image, $0.update.order) = ("deaf", .startFirst)
@@ -92,7 +82,6 @@ import Testing
     }
 
     @Test mutating func onlyPortsThatAllTasksHaveCount() throws {
-        try upgrade()
         try run()
         var loop = UpdatesLoop()
         var random = SeededRandom(seed: 1)
@@ -114,7 +103,6 @@ import Testing
 
     @Test(arguments: [UpdateOrder.stopFirst, .startFirst], [30, 600, 900])
     mutating func aVersionThatLacksAPortFailsAfterItsStartPeriod(order: UpdateOrder, seconds: Int) throws {
-        try upgrade()
         try run()
         try world.update(web) {
             ($0.task.container.image, $0.update.order) = ("deaf", order)
@@ -137,7 +125,6 @@ import Testing
     @Test(arguments: Repair.allCases) mutating func onlyAPlainChangeOfTheCommandMayListenNowhere(_ repair: Repair)
         throws
     {
-        try upgrade()
         try run()
         ports["v1"] = nil
         try world.update(web) {

@@ -59,8 +59,7 @@ import Testing
         var world = try World(nodes: 2)
         let database = try world.service("database")
         let node = try #require(world.tables.nodes.sorted.first)
-        let old = try world.task(of: database, on: node.id, .running)
-        try world.earlierManager()
+        let old = try world.task(of: database, on: node.id, .running) { $0.status.isServing = false }
         try world.update(node) { $0.spec.availability = .drain }
         try world.settle(.nodes, .replicas, .allocation, .scheduling, .restarts)
         #expect(world.active(database).map(\.desiredState) == [.ready])

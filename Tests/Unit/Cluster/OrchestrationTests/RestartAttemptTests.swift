@@ -58,16 +58,4 @@ import Testing
             #expect(try world.stored(running).desiredState == .running)
         }
     }
-
-    @Test(arguments: [("0.4.0", false), ("0.5.0", true)])
-    func causesAreStoredOnceEveryNodeReadsThem(version: String, isStored: Bool) throws {
-        var world = try World()
-        let node = try world.node("n1")
-        var description = node.description
-        description?.engineVersion = version
-        try world.apply([.observeNode(node.id, node.status, description)])
-        var status = TaskStatus(state: .failed)
-        status.cause = .containerLost
-        #expect((status.storable(in: world.tables) == status) == isStored)
-    }
 }

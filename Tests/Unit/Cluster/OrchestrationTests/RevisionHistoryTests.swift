@@ -11,14 +11,6 @@ import Testing
 
     init() throws { world = try World(nodes: 1) }
 
-    /// Sets all nodes' version. Older nodes cannot read revisions.
-    private mutating func upgrade(_ version: String = EngineVersion.current.description) throws {
-        for node in world.tables.nodes.sorted {
-            let description = NodeDescription(hostname: node.hostname, resources: Resources(), engineVersion: version)
-            try world.apply([.observeNode(node.id, node.status, description)])
-        }
-    }
-
     private mutating func deploy(_ images: [String: String]) throws {
         for name in images.keys.sorted() {
             if let service = world.tables.service(named: name) {
@@ -95,7 +87,7 @@ import Testing
         #expect(stored.map(\.number) == [1] && stored.first?.services.count == 2)
     }
 
-    @Test mutating func serviceRevisionsAreRecordedOnceAllNodesSupportThem() throws {
+    @Test mutating func serviceRevisionsAreRecordedWithEachChange() throws {
         var random = SeededRandom(seed: 1)
         func changes(_ world: World, _ change: (inout ServiceSpec) -> Void) throws -> [Change] {
             let service = try #require(world.tables.service(named: "web"))
@@ -108,10 +100,6 @@ import Testing
                 }
         }
         let web = try world.service("web")
-        try upgrade("0.1.0")
-        let withoutOne = try changes(world) { $0.mode = .replicated(2) }
-        #expect(withoutOne.count == 1)
-        try upgrade()
         try world.apply(try changes(world) { $0.mode = .replicated(2) })
         try world.apply(try changes(world) { $0.task.container.image = "v2" })
         // Neither a forced update nor a new password creates a revision.
@@ -126,7 +114,6 @@ import Testing
     /// The rollback's revision is stored only with the next change.
     @Test mutating func anAutomaticRollbacksRevisionIsDatedAtItsStart() throws {
         let web = try world.service("web")
-        try upgrade()
         world.wait(.seconds(10))
         var times = [web.meta.createdAt, world.now]
         try change(web) { $0.task.container.image = "v2" }

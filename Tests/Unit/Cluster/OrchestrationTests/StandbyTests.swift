@@ -114,22 +114,6 @@ import Testing
         #expect(test.keptAside == [])
     }
 
-    @Test mutating func aCopyStaysOnTheOnlyManagerWhileANodeIsOlder() throws {
-        test.hasIdentities = true
-        var manager = try test.node(1)
-        manager.manager = ManagerStatus(raftID: 1, address: "192.0.2.2:2377")
-        var older = try test.node(0)
-        older.description?.engineVersion = "0.5.0"
-        try test.apply([
-            .update(.node(manager), bySpec: false), .observeNode(older.id, older.status, older.description),
-        ])
-        try test.set(2, .pause)
-        try deploy()
-        try test.set(2, .active)
-        try test.play(for: 120, step: 30)
-        #expect(standbyNodes == [1])
-    }
-
     @Test mutating func aCopyFollowsConstraintsThatLeaveItsTaskRunning() throws {
         let db = try test.deploy("db", Self.mounts) {
             $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n1"))]

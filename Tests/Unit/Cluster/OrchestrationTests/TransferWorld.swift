@@ -33,7 +33,7 @@ struct TransferWorld {
         ids = world.nodeIDs
         for index in ids.indices {
             var description = try #require(node(index).description)
-            (description.engineVersion, description.volumes) = (EngineVersion.current.description, [])
+            description.volumes = []
             try apply([.observeNode(ids[index], node(index).status, description)])
         }
     }

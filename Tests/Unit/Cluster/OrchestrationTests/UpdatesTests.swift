@@ -373,7 +373,6 @@ import Testing
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
             $0.task.container.stopGracePeriod = .seconds(300)
         }
-        try world.earlierManager()
         let old = world.active(web)
         func rest(steps: Int) throws {
             for _ in 0..<steps {
@@ -398,7 +397,6 @@ import Testing
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
             $0.task.container.stopGracePeriod = .seconds(300)
         }
-        try world.earlierManager()
         for _ in 0..<44 {
             try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling)
             world.wait(.seconds(10))

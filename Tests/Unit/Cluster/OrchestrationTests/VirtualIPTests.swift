@@ -17,13 +17,6 @@ import Testing
         }
     }
 
-    private mutating func node(_ name: String, version: String) throws -> Node {
-        let node = try world.node(name)
-        let description = NodeDescription(hostname: name, resources: Resources(), engineVersion: version)
-        try world.apply([.observeNode(node.id, node.status, description)])
-        return node
-    }
-
     private mutating func service(
         _ name: String, in networks: [NetworkID], change: (inout ServiceSpec) -> Void = { _ in }
     ) throws -> Service {
@@ -42,7 +35,7 @@ import Testing
     }
 
     @Test mutating func aVIPServiceHasOneVirtualIPPerAttachedNetwork() throws {
-        _ = try node("n1", version: "0.2.0")
+        try world.node("n1")
         let web = try service("web", in: [front, back])
         let plain = try service("plain", in: [front]) { $0.endpointMode = .dnsrr }
         try world.settle(.replicas, .allocation)
@@ -80,26 +73,6 @@ import Testing
         #expect(world.tables.services[host.id]?.virtualIPs == [])
     }
 
-    /// Until then, the service's name resolves to its tasks.
-    @Test mutating func noVirtualIPIsAllocatedUntilAllNodesSupportThem() throws {
-        _ = try node("n1", version: "0.2.0")
-        let old = try node("n2", version: "0.1.0")
-        let web = try service("web", in: [front])
-        var loop = AllocationLoop(mtu: 1398)
-        func run(_ changes: [StateChange]?, _ world: inout World) throws {
-            var changes = changes
-            for _ in 0..<4 {
-                let output = loop.run(world.tables, changes: changes, now: world.now, random: &world.random)
-                changes = try output.transactions.flatMap { try world.apply($0.changes) }
-            }
-        }
-        try run(nil, &world)
-        #expect(addresses(web) == [])
-        let new = NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.2.0")
-        try run(try world.apply([.observeNode(old.id, old.status, new)]), &world)
-        #expect(addresses(web) == ["front 10.1.0.2"])
-    }
-
     /// Without a virtual IP, a name resolves to the tasks; without an address, a task never starts.
     @Test mutating func tasksTakePriorityOverVirtualIPsWhenAddressesAreScarce() throws {
         let services = try (0..<3).map { try service("s\($0)", in: [back]) }
@@ -125,7 +98,7 @@ import Testing
 
     /// A scheduled job runs again, and its tasks then need the addresses again.
     @Test(arguments: [false, true]) mutating func onlyScheduledJobsReserveAddressesWhenIdle(hasSchedule: Bool) throws {
-        _ = try node("n1", version: "0.2.0")
+        try world.node("n1")
         let job = try world.service("job", mode: .replicatedJob(completions: 4, concurrent: 4)) { [back] in
             $0.task.networks = [NetworkAttachmentSpec(network: back)]
             if hasSchedule { $0.labels = [JobSchedule.Label.times.rawValue: "@yearly"] }
@@ -141,12 +114,8 @@ import Testing
     }
 
     @Test mutating func aStableNameGetsTwoVirtualIPsIfTheSubnetHasRoom() throws {
-        let old = try node("n1", version: "0.2.0")
+        try world.node("n1")
         let web = try service("web", in: [front, back]) { $0.hasStableNames = true }
-        try world.settle(.allocation)
-        #expect(addresses(web) == [], "a leader of before would take them away")
-        let new = NodeDescription(hostname: "n1", resources: Resources(), engineVersion: "0.3.0")
-        try world.apply([.observeNode(old.id, old.status, new)])
         try world.settle(.replicas, .allocation)
         let given = ["front 10.1.0.2", "front 10.1.0.3", "back 10.2.0.2"]
         #expect(addresses(web) == given, "more than half of the small subnet stays for tasks")

@@ -51,8 +51,6 @@ private func mounts(_ name: String) -> [Mount] {
     private var world: World
     private var db: Service
     private let nodes: [NodeID]
-    /// The version that nodes report. With 0.5.0, volumes have no records.
-    private var version = "0.5.0"
 
     init() throws {
         var world = try World(nodes: 3)
@@ -67,7 +65,7 @@ private func mounts(_ name: String) -> [Mount] {
 
     private mutating func report(_ number: Int, _ volumes: [NodeVolume], removed: [VolumeIdentity] = []) throws {
         guard let node = world.tables.nodes[nodes[number]], var description = node.description else { return }
-        (description.engineVersion, description.restoredAt) = (version, nil)
+        description.restoredAt = nil
         (description.volumes, description.removedVolumes) = (volumes.bounded, removed)
         try world.apply([.observeNode(node.id, node.status, description)])
     }
@@ -424,8 +422,6 @@ private func mounts(_ name: String) -> [Mount] {
     enum FirstVolume: CaseIterable { case named, unnamed, share, unreported }
 
     @Test(arguments: FirstVolume.allCases) mutating func aFirstTaskStartsOnlyWithItsRecord(_ kind: FirstVolume) throws {
-        version = EngineVersion.current.description
-        try report([:])
         try world.update(db) {
             $0.task.container.image = "postgres"
             if kind == .unnamed { $0.task.container.mounts = [] }
@@ -697,8 +693,6 @@ extension VolumeBindingTests {
     private var records: [StoredVolume] { world.tables.volumes.sorted }
 
     private mutating func startRecorded(_ protection: Protection) throws {
-        version = EngineVersion.current.description
-        try report([:])
         try world.update(db) { Self.protect(&$0, by: protection) }
         var data = volume(moved)
         if protection == .backupByHand { data.backup = BackupStatus(savedAt: world.now) }
@@ -731,8 +725,6 @@ extension VolumeBindingTests {
         #expect(records.map(\.binding.identity) == (protection == .nothing ? [] : [moved]))
         let losses = try world.stored(db).dataLosses.map(\.volume)
         #expect(losses == (protection == .nothing && !isDeployedAgain ? ["data"] : []))
-        // Older managers would drop the entry.
-        if !losses.isEmpty { #expect(world.tables.format == StoredFeature.storedVolume.format) }
     }
 
     @Test mutating func aRestoredVolumeThatWasPassedOverIsNotTakenUnasked() throws {
@@ -801,7 +793,6 @@ extension VolumeBindingTests {
 
     @Test(arguments: [true, false]) mutating func afterARestoreAnyVolumeOutlivesAnUnheardNode(isHeard: Bool) throws {
         try startRecorded(.nothing)
-        #expect(world.tables.format < StoredFeature.storedVolume.format)
         let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
         try world.apply(changes)
         try settle()
@@ -993,8 +984,6 @@ extension VolumeBindingTests {
     }
 
     @Test mutating func aFirstWriteThatALostNodeReportsTooLateIsNamed() throws {
-        version = EngineVersion.current.description
-        try report([:])
         try world.update(db) { $0.task.container.mounts = [] }
         let service = try world.stored(db)
         try world.task(of: service, on: nodes[0], .shutdown) { $0.desiredState = .shutdown }
@@ -1009,8 +998,6 @@ extension VolumeBindingTests {
     }
 
     @Test mutating func anAnonymousVolumeThatItsRemovedNodeNeverReportedIsNamed() throws {
-        version = EngineVersion.current.description
-        try report([:])
         try world.update(db) { $0.task.container.mounts = mounts("") }
         let service = try world.stored(db)
         try world.task(of: service, on: nodes[0], .running)
@@ -1171,16 +1158,13 @@ extension VolumeBindingTests {
         #expect(try newest().nodeID == nodes[node])
     }
 
-    @Test mutating func theLastUpgradeAdoptsAVolumeWithoutTouchingItsTask() throws {
+    @Test mutating func aVolumeWithoutARecordIsAdoptedWithoutTouchingItsTask() throws {
         try world.update(db) { Self.protect(&$0, by: .standby) }
         try start(on: volume(first))
         let tasks = world.tables.tasks(of: db.id)
-        version = EngineVersion.current.description
-        for number in nodes.indices {
-            #expect(records.isEmpty)
-            try report(number, number == 0 ? [volume(first)] : [])
-            try settle()
-        }
+        // A state from before 0.6.0 has no records.
+        try world.apply(records.map { .delete(.volume($0.id), version: nil) })
+        try settle()
         #expect(records.map(\.policy?.labels) == [[Standby.label: "5s"]])
         #expect(world.tables.tasks(of: db.id) == tasks)
         try world.update(db) { Self.protect(&$0, by: .nothing) }

@@ -40,14 +40,6 @@ import Testing
         #expect(try refusal(spec([Standby.label: "often"])).hasPrefix("the volume data: the label swarm.standby"))
     }
 
-    @Test func aStandbyCopyNeedsNodesThatKnowIt() throws {
-        let old = try World(nodes: 1).tables
-        let failure = #expect(throws: Failure.self) {
-            try ServiceValidation.validate(spec([Standby.label: "30s"]), in: old)
-        }
-        #expect(failure?.message.contains("needs version 0.3.0") == true)
-    }
-
     @Test func onlyNamedFoldersAreBackedUp() throws {
         let backup = ["swarm.backup": "/mnt/backup"]
         #expect(try refusal(spec(backup)) == "")

@@ -73,7 +73,7 @@ import Testing
         var world = try World(nodes: 3)
         let db = try database(&world) { $0.update.order = .startFirst }
         let old = try run(&world, db, node: 1)
-        // Older agents do not report volumes.
+        // A stored description may lack the volumes.
         if isTold { for node in 0..<3 { try tell(&world, node, volume("other"), node == 1 ? volume() : volume("x")) } }
         // No node can take the volume at the time of the drain.
         for node in [0, 2] { try drain(&world, node, .pause) }
@@ -245,7 +245,6 @@ import Testing
         try tell(&world, 2, volume(by: "m.1"))
         try tell(&world, 1, volume(by: "m.2"))
         // The predecessor still holds the node's resources for a moment.
-        try world.earlierManager()
         try world.update(members) { $0.task.container.environment = ["A=1"] }
         try settle(&world)
         let old = try #require([first, second].first { (try? world.stored($0).desiredState) == .shutdown })

@@ -19,9 +19,11 @@ struct World {
     }
 
     @discardableResult
-    mutating func apply(_ changes: [Change]) throws -> [StateChange] {
+    mutating func apply(_ changes: [Change]) throws -> [StateChange] { try apply(Transaction(changes, time: now)) }
+
+    mutating func apply(_ transaction: Transaction) throws -> [StateChange] {
         index += 1
-        return try tables.apply(Transaction(changes, time: now), at: index).get()
+        return try tables.apply(transaction, at: index).get()
     }
 
     mutating func create(_ object: ClusterObject) throws { try apply([.create(object)]) }
@@ -37,16 +39,6 @@ struct World {
             status: NodeStatus(state: .ready, address: "192.0.2.\(tables.nodes.count + 1)"))
         try create(.node(node))
         return try #require(tables.nodes[node.id])
-    }
-
-    /// Adds an older manager that may become leader, and does not support preparing a task while its predecessor runs.
-    mutating func earlierManager() throws {
-        var node = try node("m0")
-        try apply([.delete(.node(node.id), version: nil)])
-        node.spec.availability = .pause
-        node.description?.engineVersion = "0.2.0"
-        node.manager = ManagerStatus(raftID: 9, address: "192.0.2.99:2377")
-        try create(.node(node))
     }
 
     @discardableResult

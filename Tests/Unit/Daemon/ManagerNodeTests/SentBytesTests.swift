@@ -184,7 +184,7 @@ import Testing
 
     @Test func dispatch() throws {
         let registration = Registration(
-            machine: machine, mark: [1], earlierMarks: [[], [2]], lineage: 3, underlayMTU: 1500, answers: true)
+            machine: machine, mark: [1], earlierMarks: [[], [2]], lineage: 3, underlayMTU: 1500)
         let heartbeat = AgentHeartbeat(usage: [TaskUsage(task: task, nanoCPUs: 2, memoryBytes: 3)], volumes: [])
         let status = TaskStatus(state: .failed, container: ContainerStatus(containerID: "c", exitCode: -1))
         let assignments = AssignmentMessage(

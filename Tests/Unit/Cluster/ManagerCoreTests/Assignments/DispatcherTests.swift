@@ -349,7 +349,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    mutating func aStartingOrStoppingTaskHasItsNamesWhereOlderNodesDoNotSeeThem(isStopping: Bool) throws {
+    mutating func aStartingOrStoppingTaskHasOnlyIdleNames(isStopping: Bool) throws {
         let (node, network) = (try node(), NetworkID(using: &random))
         let task = try task(on: node) {
             $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
@@ -454,30 +454,6 @@ import Testing
         service.spec.task.networks = []
         try apply([.update(.service(service), bySpec: true)])
         #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.removals) == [.service(network, service.id)])
-    }
-
-    /// Such an agent would end its session.
-    @Test mutating func anAgentOfTheFirstVersionIsNotToldOfServices() throws {
-        let (node, network) = (try node(), NetworkID(using: &random))
-        _ = try task(on: node) {
-            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 1, 5))]
-        }
-        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
-        spec.task.networks = [NetworkAttachmentSpec(network: network)]
-        try apply([.create(.service(Service(id: ServiceID(value: 9), spec: spec)))])
-        for (session, version) in [(1, "0.1.0"), (2, "0.2.0")] as [(UInt64, String)] {
-            var machine = description
-            machine.engineVersion = version
-            let sent = dispatcher.onRegister(
-                SessionID(value: session), node: node, description: machine, address: "10.0.0.1", tables: tables,
-                now: start, wallClock: clock)
-            let keys = messages(sent).flatMap(\.updates).map(\.key)
-            #expect(keys.contains(.service(network, ServiceID(value: 9))) == (version != "0.1.0"))
-            try apply([.delete(.service(ServiceID(value: 9)), version: nil)])
-            #expect(messages(dispatcher.flush(tables: tables)).isEmpty == (version == "0.1.0"))
-            try apply([.create(.service(Service(id: ServiceID(value: 9), spec: spec)))])
-            _ = dispatcher.flush(tables: tables)
-        }
     }
 
     @Test mutating func manyItemsAreSentInParts() throws {

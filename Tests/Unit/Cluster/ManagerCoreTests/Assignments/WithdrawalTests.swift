@@ -48,10 +48,10 @@ import Testing
     /// - Returns: the directives for the agent.
     @discardableResult
     private mutating func register(
-        _ number: Int, session: UInt64? = nil, answers: Bool = true, at now: Instant? = nil
+        _ number: Int, session: UInt64? = nil, at now: Instant? = nil
     ) -> [Dispatcher.Directive] {
         dispatcher.onRegister(
-            SessionID(value: session ?? UInt64(number)), node: nodes[number], answers: answers,
+            SessionID(value: session ?? UInt64(number)), node: nodes[number],
             description: NodeDescription(hostname: "n", resources: Resources()), address: "10.0.0.1", tables: tables,
             now: now ?? start, wallClock: clock)
     }
@@ -190,14 +190,6 @@ import Testing
         }
         let complete = register(0, session: 5)
         #expect(stops(complete) && leads(complete, to: served) == false)
-    }
-
-    @Test mutating func agentsWithoutAcknowledgementsAreNotWaitedFor() throws {
-        try begin(nodes: 2)
-        for number in nodes.indices { register(number, answers: false) }
-        _ = dispatcher.flush(tables: tables)
-        try desire(.shutdown)
-        #expect(stops(dispatcher.flush(tables: tables)))
     }
 
     @Test mutating func aNodeWhoseDaemonIsAwayIsWaitedFor() throws {
