@@ -512,6 +512,7 @@ lint: lint-deps ## Check format, imports, pins, generated code, scripts and docu
 	Tests/harness/lint/pins.py
 	Tests/harness/lint/linters.py
 	Tests/harness/lint/tuples.py
+	Tests/harness/lint/gates.py
 	Tests/harness/lint/isolation.py
 	Tests/harness/lint/docs.py
 	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)
