@@ -33,11 +33,6 @@ package struct PrefixedLogLine: Sendable {
     /// Whether the daemon wrote the line, about logs that are missing.
     package var isNotice: Bool { detail("swarm.notice") == "1" }
 
-    /// Whether the line reads like the only notice of daemons older than 0.3.0, which do not mark it.
-    package var resemblesNotice: Bool {
-        text.starts(with: "logs of node ".utf8) && String(decoding: text, as: UTF8.self).contains(" cannot be read: ")
-    }
-
     private func detail(_ key: String) -> String {
         let prefix = (key + "=").utf8
         let pair = details?.utf8.split(separator: UInt8(ascii: ",")).first { $0.starts(with: prefix) }

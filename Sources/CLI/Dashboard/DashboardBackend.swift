@@ -93,7 +93,7 @@ actor DashboardBackend {
                 return try await engine.updateService(service, to: spec).Warnings ?? []
             }
         case .promote(let id):
-            _ = try await engine.newer { try await engine.send("POST", ["services", id, "promote"]) }
+            try await engine.send("POST", ["services", id, "promote"])
         case .create(let kind, let name, let content, let stack):
             try await engine.create(kind, name: name, content: content, stack: stack)
         case .remove(let kind, let id): try await engine.remove(kind, id: id)

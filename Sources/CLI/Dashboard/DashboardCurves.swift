@@ -50,7 +50,7 @@ struct DashboardCurves: Encodable, Hashable, Sendable {
         for answer in answers {
             var reasons: [String]
             switch answer.curves {
-            case .failure(let failure): reasons = [DashboardCurves.reason(for: failure)]
+            case .failure(let failure): reasons = [failure.message]
             case .success(let curves):
                 reasons = curves.Warnings
                 if let end = curves.end(inStepsOf: step) {
@@ -91,15 +91,6 @@ struct DashboardCurves: Encodable, Hashable, Sendable {
             }
         }
         return total.map { $0.map(Docker.Curves.rounded) }
-    }
-
-    private static func reason(for failure: CommandFailure) -> String {
-        // An older node refuses to serve the route to a manager, and an older manager does not know it.
-        if failure.httpStatus == 403 { return "its swarmd is too old to keep curves: upgrade it" }
-        if failure.isUnknownRoute {
-            return "the manager's swarmd is too old to ask for curves: upgrade it"
-        }
-        return failure.message
     }
 }
 

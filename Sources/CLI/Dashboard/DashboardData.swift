@@ -47,7 +47,7 @@ struct DashboardData: Codable, Hashable {
         let ofKit = repositories.filter { $0.IsOfKit == true }
         items = (volumes + folders).filter { !services.isDisjoint(with: $0.services) }.map { item in
             var item = item
-            // The coverage lacks volumes that are not written yet, and older daemons have none.
+            // The coverage lacks volumes that are not written yet.
             guard let cover = coverage.first(where: { $0.Name == item.name && $0.NodeID == item.nodeID }) else {
                 return item
             }
@@ -99,7 +99,7 @@ extension EngineClient {
         var repositories: [Docker.Repository] = []
         if try await identity().Admin {
             coverage = try await unlessMissing { try await get(["swarm", "coverage"], as: Docker.Coverage.self) }
-            repositories = try await newer { try await get(["swarm", "repositories"], as: [Docker.Repository].self) }
+            repositories = try await get(["swarm", "repositories"], as: [Docker.Repository].self)
         }
         var data = DashboardData(
             of: services, try await clusterVolumes(detail), coverage: coverage?.Items ?? [], repositories: repositories,

@@ -63,8 +63,8 @@ enum DashboardEditor: Hashable {
                 guard ComposeLoader.isStackName(text.stack) else {
                     return try .json(Outline(outline: outline, stored: []))
                 }
-                let list = try await engine.unlessMissing { try await engine.variableList(ofStack: text.stack).Names }
-                return try .json(Outline(outline: outline, stored: list ?? []))
+                let list = try await engine.variableList(ofStack: text.stack).Names
+                return try .json(Outline(outline: outline, stored: list))
             case .addDomain(let text, let domain):
                 let edit = try text.file.addingRoute(to: domain.service, host: domain.host, port: domain.port)
                 return try .json(Edit(compose: edit.text, line: edit.line))
@@ -72,7 +72,7 @@ enum DashboardEditor: Hashable {
                 return try .json([StopLosses.rule] + (try await StopLosses(ofStack: stack, engine).sentences))
             case .stop(let stack): try await engine.stop(stack: stack)
             case .start(let stack): try await engine.start(stack: stack)
-            case .addresses: return try .json(try await engine.unlessMissing { try await engine.addresses() } ?? [:])
+            case .addresses: return try .json(try await engine.addresses())
             }
         } catch let error as ComposeError { throw CommandFailure(error.description) }
         // The page shows these warnings.

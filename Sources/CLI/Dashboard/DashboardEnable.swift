@@ -91,7 +91,7 @@ package struct DashboardEnable: ClusterCommand {
         let deadline = ContinuousClock.now + .seconds(DashboardLimits.enableSeconds)
         while true {
             guard let served = try await engine.doorReport().status.Settings.Dashboard else {
-                throw CommandFailure("this manager cannot serve the dashboard: upgrade it to 0.9.0 or later")
+                throw engine.lacks("the dashboard's settings")
             }
             guard let fault = served.Fault else { return served }
             guard ContinuousClock.now < deadline else {

@@ -37,7 +37,6 @@ struct DashboardHistory: Codable, Hashable {
     /// Newest first, and the ID of the running or last one.
     var deployments: [Deployment] = []
     var presentDeployment: String?
-    /// Nil if the daemon is too old for it.
     var maintenance: Docker.MaintenanceState?
     /// The URLs at which the front door serves the stack.
     var addresses: [String] = []
@@ -99,9 +98,8 @@ enum DashboardStackAction: Hashable {
 }
 
 extension EngineClient {
-    /// Empty if the daemon is too old to have any.
     func sources() async throws -> [SourceView] {
-        try await unlessMissing { try await get(["sources"], SourceView.query) } ?? []
+        try await get(["sources"], SourceView.query)
     }
 
     func history(ofStack name: String) async throws -> DashboardHistory {
@@ -109,9 +107,7 @@ extension EngineClient {
             try await get(["stacks", name, "revisions"], as: [AccessJSON.Revision].self)
         }
         let sources = try await sources()
-        let log = try await unlessMissing {
-            try await auditLog([("stack", name), ("tail", "\(DashboardLimits.auditEntries)")])
-        }
+        let log = try await auditLog([("stack", name), ("tail", "\(DashboardLimits.auditEntries)")])
         var source = sources.first { $0.Stack == name }
         if source != nil {
             let whole = try await unlessMissing { try await get(["stacks", name, "source"], as: SourceView.self) }
@@ -120,29 +116,22 @@ extension EngineClient {
         }
         var history = DashboardHistory(
             revisions ?? [], source: source, previews: sources.filter { $0.PreviewOf == name },
-            activity: log?.Entries ?? [], networks: try await networkNames())
+            activity: log.Entries, networks: try await networkNames())
         let services = Set(revisions?.first?.Services.compactMap(\.Name) ?? [])
-        history.addresses = try await unlessMissing { try await addresses(ofServices: services) } ?? []
-        let deployments = try await unlessMissing {
-            try await get(["stacks", name, "deployments"], as: [DeploymentView].self)
-        }
-        if let deployments, !deployments.isEmpty {
+        history.addresses = try await addresses(ofServices: services)
+        let deployments: [DeploymentView] = try await get(["stacks", name, "deployments"])
+        if !deployments.isEmpty {
             history.deployments = deployments.map { .init(view: $0, state: DeploymentText.state(of: $0)) }
             history.presentDeployment = deployments.present.ID
         }
-        history.maintenance = try await unlessMissing { try await maintenance(ofStack: name) }
+        history.maintenance = try await maintenance(ofStack: name)
         return history
     }
 
-    /// Daemons without roles make everybody an administrator.
-    func identity() async throws -> AccessJSON.Identity {
-        var administrator = AccessJSON.Identity()
-        administrator.Admin = true
-        return try await unlessMissing { try await get(["whoami"], as: AccessJSON.Identity.self) } ?? administrator
-    }
+    func identity() async throws -> AccessJSON.Identity { try await get(["whoami"]) }
 
     func unlessMissing<Value>(_ request: () async throws -> Value) async throws -> Value? {
-        do { return try await request() } catch let failure as CommandFailure where failure.httpStatus == 404 {
+        do { return try await request() } catch let failure as CommandFailure where failure.isMissing {
             return nil
         }
     }

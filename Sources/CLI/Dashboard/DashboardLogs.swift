@@ -27,14 +27,7 @@ extension EngineClient {
         (request.hasTimes, request.hasDetails) = (true, true)
         try request.search(for: query.grep)
         if let since = query.since { request.parameters.append(("since", since)) }
-        let response: LogResponse
-        do { response = try await logs(request) } catch var failure as CommandFailure
-            where request.path.first == "swarm" && failure.isUnknownRoute
-        {
-            failure.message =
-                "this manager is too old to merge the logs of several services: upgrade it, or choose a service"
-            throw failure
-        }
+        let response: LogResponse = try await logs(request)
         return DashboardLine.stream { send in
             var names = LogNames(engine: self)
             try await response.read(inLines: true) { frames in

@@ -185,7 +185,7 @@ struct DashboardKit: Codable, Hashable {
 
 extension EngineClient {
     fileprivate func kitRepository() async throws -> String? {
-        try await newer { try await BackupRepositories.all(self) }.first { $0.IsOfKit == true }?.Name
+        try await BackupRepositories.all(self).first { $0.IsOfKit == true }?.Name
     }
 
     fileprivate func firstSteps() async throws -> DashboardSteps {

@@ -11,13 +11,6 @@ extension Finding {
     }
 }
 
-extension KernelVersion {
-    /// For managers before 0.8.0, whose nodes report no shortfalls.
-    public var userNamespaceFindings: [Finding] {
-        Finding.of(Shortfall.ofUserNamespaces(kernel: description), .kernel, .note)
-    }
-}
-
 extension HostReadings {
     var kernelFindings: [Finding] {
         guard kernel < CheckLimits.kernel else {

@@ -4,11 +4,11 @@ package import SwarmClient
 
 extension EngineClient {
     package func stop(stack name: String) async throws {
-        try await newer { _ = try await send("POST", ["stacks", name, "stop"]) }
+        try await send("POST", ["stacks", name, "stop"])
     }
 
     package func start(stack name: String) async throws {
-        try await newer { _ = try await send("POST", ["stacks", name, "start"]) }
+        try await send("POST", ["stacks", name, "start"])
     }
 
     package func isStopped(stack name: String) async throws -> Bool {

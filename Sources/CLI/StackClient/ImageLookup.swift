@@ -105,9 +105,7 @@ package struct ImageLookup {
             return .silent(failure.message)
         } catch let failure as CommandFailure where failure.httpStatus == 401 || failure.httpStatus == 403 {
             return .denied("\(failure)")
-        } catch let failure as CommandFailure
-            where failure.httpStatus == 404 && !failure.isUnknownRoute && !failure.isBlockedByProxy
-        {
+        } catch let failure as CommandFailure where failure.isMissing {
             return .missing("\(failure)")
         } catch {
             return .refused("\(error)")

@@ -86,7 +86,7 @@ package struct OneOffCommand {
         request.Init = request.Init ?? spec.task.container.initProcess
         let query = policy.leavesImageToManagers(service) ? [("resolveImage", "true")] : []
         let headers = try policy.registry.headers(for: spec.task.container.image)
-        return try await engine.newer { try await engine.post(["services", "run"], query, request, headers: headers) }
+        return try await engine.post(["services", "run"], query, request, headers: headers)
     }
 
     /// After `stack deploy NAME`, a command without that name would work on new, empty volumes.

@@ -4,8 +4,7 @@ package import SwarmClient
 
 /// The managers' warnings about the services of one deployment. Pure.
 ///
-/// A full subnet or an old node denies virtual IPs to many services at once, so those warnings are held back and
-/// grouped.
+/// A full subnet denies virtual IPs to many services at once, so those warnings are held back and grouped.
 struct ServiceWarnings {
     /// The names of the services, by warning.
     private var services: [String: [String]] = [:]

@@ -31,7 +31,7 @@ package struct StackRemoval {
             // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
             // services, so delete that explicitly.
             if !found.contains(name) { try await removeHistory(of: name) }
-            // Older daemons and proxies do not answer this. A maintenance that is left shows in `status`.
+            // The removal goes on if this request fails. A maintenance that is left shows in `status`.
             if (try? await engine.maintenance(ofStack: name))?.On == true {
                 try await engine.endMaintenance(ofStack: name)
                 say("Ending the maintenance of \(name)")
@@ -102,16 +102,15 @@ package struct StackRemoval {
                     // It has ended meanwhile.
                 }
             }
-        } catch let failure as CommandFailure where failure.lacksDeployments {
+        } catch let failure as CommandFailure where failure.isForbidden {
             // The removal's own requests report a lack of rights.
         }
     }
 
-    /// Fails only for a lack of rights, because such a user may see no service of a stack that runs. Older daemons have
-    /// no histories.
+    /// Fails only for a lack of rights, because such a user may see no service of a stack that runs.
     private func removeHistory(of name: String) async throws {
         do { try await engine.send("DELETE", ["stacks", name, "revisions"]) } catch let failure as CommandFailure {
-            if failure.httpStatus == 403, !failure.isBlockedByProxy { throw failure }
+            if failure.isForbidden { throw failure }
         }
     }
 
@@ -136,7 +135,7 @@ package struct StackRemoval {
     private func warnOfDownNodes(with tasks: [Docker.Task], _ printer: ProgressPrinter) async
         -> Bool
     {
-        // The removal goes on if a proxy refuses this request.
+        // The removal goes on if this request fails.
         let nodes = (try? await engine.get(["nodes"], as: [Docker.Node].self)) ?? []
         let down = nodes.filter { node in node.Status.State == "down" && tasks.contains { $0.NodeID == node.ID } }
         for name in down.map({ $0.Description?.Hostname ?? $0.ID }) {

@@ -37,7 +37,7 @@ package struct StopLosses {
             guard !isSilent else { continue }
             do {
                 answers[task.name] = try await withCutoff(timeout) { try await engine.ownFiles(of: task.id) }
-            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            } catch let failure as CommandFailure where failure.isMissing {
                 // The task has ended meanwhile.
                 answers[task.name] = OwnFiles()
             } catch {

@@ -21,7 +21,7 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     package var description: String { message }
     /// The HTTP status, if the daemon rejected the request.
     package var httpStatus: Int?
-    /// Nil if the daemon is too old to state it.
+    /// Nil from Docker's daemon and from a proxy.
     package var statedCause: Cause?
     /// Whether SSH has reached a node whose daemon is stopped or restarting.
     package var isDaemonSilent = false
@@ -59,6 +59,12 @@ extension CommandFailure {
 
     /// Whether the daemon lacks the route, as opposed to an object that the request names.
     package var isUnknownRoute: Bool { cause == .unknownRoute }
+
+    /// Whether the daemon lacks an object that the request names.
+    package var isMissing: Bool { httpStatus == 404 && !isUnknownRoute && !isBlockedByProxy }
+
+    /// Whether the user lacks the right to the request.
+    package var isForbidden: Bool { httpStatus == 403 && !isBlockedByProxy }
 
     /// Why the daemon refused the request.
     package var cause: RefusalCause? { refusalCause?.kind(RefusalCause.self) }

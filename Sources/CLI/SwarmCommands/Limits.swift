@@ -41,11 +41,6 @@ extension CommandLimits {
     static let networkCheckSeconds: Int64 = 15
     /// Size of a manifest or image configuration in an image archive.
     static let archiveDocumentBytes: Int64 = 8 << 20
-    /// Services in trouble whose tasks are fetched from an older daemon, and the errors that are shown of each.
-    static let troubledServices = 20
-    static let troubleReasons = 3
-    /// A task that lasted this long counts as having served, so that trouble began with its end.
-    static let servingSeconds = 60
     /// Size of the firewall ruleset that `check` reads.
     static let rulesetBytes = 16 << 20
 }

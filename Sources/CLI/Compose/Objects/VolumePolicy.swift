@@ -18,7 +18,7 @@ struct VolumePolicy {
         self.name = name
         if let backup = volume.written("x-backup"), !volume.declinesBackups { try readBackup(backup, stack: stack) }
         if let standby = volume.written("x-standby"), Scalars.bool(try standby.nonEmptyText()) != false {
-            // Managers before 0.5.0 know no days.
+            // Stored specs have `24h`, and an unchanged file must not change them.
             labels[Standby.label] = try standby.nonEmptyText() == "1d" ? "24h" : standby.nonEmptyText()
             do throws(Failure) {
                 _ = try Standby.interval(in: labels)

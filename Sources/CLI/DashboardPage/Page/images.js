@@ -6,7 +6,7 @@
 
 const shortDigest = digest => digest?.split(":").pop().slice(0, 12);
 
-// Managers before 0.9.0 name no data.
+// The managers name the data only to the stack's deployers.
 function backupsBeforeUpdate({Saved, Unsaved}) {
   if (!Saved) return "Only data with x-backup or in a recovery kit is backed up first.";
   return (Saved.length ? `The managers first back up ${Saved.join(", ")}.` : "Nothing is backed up first.")

@@ -32,10 +32,9 @@ function maintenance(stack) {
     ...onlyIf(mayDeploy(stack.name), () =>
       box("controls", rowButton("Settings", "of the maintenance", () => startMaintenance(stack)), button("End maintenance", () => endMaintenance(stack)))));
   start.hidden = banner.hidden = true;
-  // Older daemons have no `state`.
   return {start, banner, show({maintenance: state, addresses}) {
-    [start.hidden, banner.hidden] = [!state || state.On || !addresses.length, !state?.On];
-    if (!state?.On) return;
+    [start.hidden, banner.hidden] = [state.On || !addresses.length, !state.On];
+    if (!state.On) return;
     put(text, ` since ${clock(state.Since)}. Visitors get a page with status 503`
       + (state.Allow?.length ? `, except from ${state.Allow.join(", ")}.` : "."));
   }};

@@ -15,9 +15,7 @@ const uselessKinds = ["route-failing", "host-unserved", "crash-loop"];
 
 function moodsOf({troubles, services}) {
   const moods = new Map(), stacks = new Map(services.map(row => [row.Name, row.Stack]));
-  // Daemons before 0.6.0 have no list of problems.
-  const problems = troubles.flatMap(({problem, services, isFailure}) => problem ? [problem, ...problem.Consequences]
-    : [{Services: services, Severity: isFailure ? "failure" : "warning"}]);
+  const problems = troubles.flatMap(({problem}) => problem ? [problem, ...problem.Consequences] : []);
   for (const {Kind, ObjectID, Stack, Services, Severity} of problems) {
     const keys = [...Stack ? [`stack/${Stack}`] : [], ...uselessKinds.includes(Kind) ? [`tasks/${ObjectID}`] : [],
       ...Services.flatMap(name => [`service/${name}`, `stack/${stacks.get(name)}`])];

@@ -65,16 +65,14 @@ struct ArchitectureSurvey {
     }
 
     private func machines() async throws -> [BuildTarget.Machine] {
-        do {
-            var machines = try await engine.get(["nodes"], as: [Docker.Node].self).compactMap(BuildTarget.Machine.init)
-            // Among equal managers, the client's own builds, whichever it is.
-            let areEqual = Set(machines.filter(\.isManager).map(\.architecture)).count <= 1
-            let own = areEqual ? nil : try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
-            for index in machines.indices where areEqual || machines[index].id == own {
-                (machines[index].isOwn, machines[index].isReady) = (true, true)
-            }
-            return machines
-        } catch let failure as CommandFailure where failure.isBlockedByProxy { return [] }
+        var machines = try await engine.get(["nodes"], as: [Docker.Node].self).compactMap(BuildTarget.Machine.init)
+        // Among equal managers, the client's own builds, whichever it is.
+        let areEqual = Set(machines.filter(\.isManager).map(\.architecture)).count <= 1
+        let own = areEqual ? nil : try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
+        for index in machines.indices where areEqual || machines[index].id == own {
+            (machines[index].isOwn, machines[index].isReady) = (true, true)
+        }
+        return machines
     }
 
     /// Whether the deployment succeeds although the service finds no node, and takes no task from its node for that.

@@ -103,8 +103,7 @@ package struct BuildJob {
         add("target", options.target)
         add("platform", options.platform)
         add("networkmode", options.network == .standard ? networkName : options.network.rawValue)
-        // Daemons before 0.7.0 do not know the filter, and then build all stages anew.
-        add("nocache", options.ignoresCache || !options.uncachedStages.isEmpty ? "1" : nil)
+        add("nocache", options.ignoresCache ? "1" : nil)
         for stage in options.uncachedStages where !options.ignoresCache { add("nocachefilter", stage) }
         add("insecure", options.allowsInsecure ? "1" : nil)
         add("deployment", isForDeployment ? "1" : nil)

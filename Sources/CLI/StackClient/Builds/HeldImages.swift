@@ -85,7 +85,7 @@ package struct HeldImages {
         }
         let moved = candidates.filter { $0.newest != nil && $0.outdated.contains { $0.digest != nil || $0.hasData } }
         if moved.isEmpty { return }
-        let findings = try await engine.storedImageFindings(ofStack: plan.name)
+        let findings = try await engine.imageCheck(ofStack: plan.name, asks: false).Services
         let needsComparison = moved.contains { !protectedWriters(of: $0).isEmpty }
         let isChange = needsComparison ? try await changesMore(Set(moved.map(\.tag))) : false
         for candidate in moved {

@@ -166,7 +166,6 @@ extension PlanRequest {
             // The service takes the image of its hook, and `changed` leaves an unchanged one alone.
             let keepsImage = !isNewImage && service?.preDeploy?.image == nil && policy.resolution == .changed
             try complete(&job, resolves: resolves && !keepsImage)
-            if let former { write?.Spec = Docker.ServiceSpec(spec).clearingOmissions(of: former) }
             if step.action == .create { write?.FormerVolumes = deployment.review.predecessorVolumes(of: step.name) }
             Services[index].Service = write
             if let job { Services[index].PreDeploy?.Job = job }

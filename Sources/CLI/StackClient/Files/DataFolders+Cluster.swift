@@ -45,8 +45,8 @@ extension DataFolders {
                 holders[path, default: []].insert(record.Node)
                 if record.Created { created.insert(path) }
             }
-        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.httpStatus == 403 {
-            // Older managers have no records, and viewers do not get them.
+        } catch let failure as CommandFailure where failure.isForbidden {
+            // Viewers do not get the records.
             return
         }
         if hasFolders { volumes = Set(try await engine.clusterVolumes(.stored).Volumes.map(\.Name)) }
@@ -67,7 +67,7 @@ extension DataFolders {
             // Files of a newer format must not stop a deployment from a folder.
             guard !view.Outdated, let project = try? view.Files.map({ try KeptProject($0) }) else { return }
             pairs = project.folderPairs + (pairs ?? [])
-        } catch let failure as CommandFailure where failure.httpStatus == 403 || failure.isBlockedByProxy {
+        } catch let failure as CommandFailure where failure.isForbidden {
             return
         }
     }

@@ -30,7 +30,7 @@ package struct KeptStack: Sendable {
         do {
             // The compose reader says what is wrong with the name.
             if ComposeLoader.isStackName(name) { view = try await engine.keptFiles(ofStack: name) }
-        } catch let failure as CommandFailure where failure.httpStatus == 403 || failure.isBlockedByProxy {
+        } catch let failure as CommandFailure where failure.isForbidden {
             view.Withheld = true
         }
         (self.name, self.view) = (name, view)

@@ -55,8 +55,8 @@ struct RolloutNotices {
                 reporter.say(line)
             }
             for path in added.sorted() { if let hint = all.Unsaved?[path] { engine.output.warning(hint) } }
-        } catch let failure as CommandFailure where !mayCreate && [403, 404].contains(failure.httpStatus) {
-            // Older managers have neither records nor a kit.
+        } catch let failure as CommandFailure where !mayCreate && failure.isForbidden {
+            // Only a hint is lost.
         } catch { engine.output.warning("cannot list the stack's folders: \(error)") }
     }
 }

@@ -5,28 +5,17 @@ extension EngineClient {
     /// - Parameter asks: whether the manager asks the registries now. Otherwise it answers with the stored findings.
     package func imageCheck(ofStack stack: String?, asks: Bool) async throws -> ImageCheck {
         let (path, query) = (["swarm", "outdated"], stack.map { [("stack", $0)] } ?? [])
-        return try await newer {
-            asks ? try await post(path, query, as: ImageCheck.self) : try await get(path, query, as: ImageCheck.self)
-        }
+        return asks ? try await post(path, query, as: ImageCheck.self) : try await get(path, query, as: ImageCheck.self)
     }
 
     /// - Parameter interval: `hourly`, `daily`, `weekly` or `off`.
     package func scheduleImageCheck(_ interval: String) async throws {
-        _ = try await newer { try await send("PUT", ["swarm", "outdated"], [("check", interval)]) }
-    }
-
-    /// Empty for a daemon before 0.8.0, which updates no images.
-    func storedImageFindings(ofStack stack: String) async throws -> [ImageCheck.Service] {
-        do {
-            return try await get(["swarm", "outdated"], [("stack", stack)], as: ImageCheck.self).Services
-        } catch let failure as CommandFailure where failure.isUnknownRoute {
-            return []
-        }
+        try await send("PUT", ["swarm", "outdated"], [("check", interval)])
     }
 
     /// - Returns: the full names of the services.
     package func beginUpdate(ofStack name: String, services: [String]) async throws -> [String] {
-        try await newer { try await post(["stacks", name, "update"], services.map { ("service", $0) }) }
+        try await post(["stacks", name, "update"], services.map { ("service", $0) })
     }
 }
 

@@ -18,7 +18,10 @@ extension EngineClient {
         let views: [StackOriginView]
         do {
             views = try await get(["stacks", "origins"], name.map { [("stack", $0)] } ?? [])
-        } catch let failure as CommandFailure where failure.lacksDeployments {
+        } catch let failure as CommandFailure where failure.isForbidden {
+            return []
+        } catch let failure as CommandFailure where failure.isUnknownRoute {
+            // For 0.9.0: its daemon lacks the route.
             return []
         }
         var stacks: [KnownStack] = []

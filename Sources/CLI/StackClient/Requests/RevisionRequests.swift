@@ -6,7 +6,7 @@ package import SwarmClient
 extension EngineClient {
     /// - Returns: the stack's current revision number; 0 if it has no services.
     package func rememberStack(_ name: String) async throws -> UInt64 {
-        try await newer { try await post(["stacks", name, "revisions"], as: Docker.RevisionNumber.self) }.Number
+        try await post(["stacks", name, "revisions"], as: Docker.RevisionNumber.self).Number
     }
 
     /// - Parameters:
@@ -21,20 +21,12 @@ extension EngineClient {
         var query = number.map { [("to", String($0))] } ?? []
         if forgets { query.append(("forget", "1")) }
         if isOwn { query.append(("own", "1")) }
-        return try await newer {
-            try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
-        }.Number
+        return try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self).Number
     }
 
-    /// Has no files if the daemon is too old to keep any.
-    ///
     /// - Parameter revision: nil for the current files, or the last ones of a removed stack.
     package func keptFiles(ofStack name: String, revision: UInt64? = nil) async throws -> KeptFilesView {
-        do {
-            return try await post(["stacks", name, "files", "read"], revision.map { [("revision", String($0))] } ?? [])
-        } catch let failure as CommandFailure where failure.isUnknownRoute {
-            return KeptFilesView()
-        }
+        try await post(["stacks", name, "files", "read"], revision.map { [("revision", String($0))] } ?? [])
     }
 
     /// Deletes the files that a removed stack has left. A stack with services keeps its files.
@@ -44,7 +36,7 @@ extension EngineClient {
         do {
             try await send("DELETE", ["stacks", name, "files"])
             return true
-        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
+        } catch let failure as CommandFailure where failure.isMissing {
             return false
         }
     }
@@ -53,18 +45,17 @@ extension EngineClient {
     func removeCurrentFiles(ofStack name: String) async throws {
         do {
             try await send("DELETE", ["stacks", name, "files"], [("current", "1")])
-        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
-            // The leader runs the last release, or no files have passed this proxy.
+        } catch let failure as CommandFailure where failure.isMissing {
+            // For 0.9.0: its daemon ignores `current`, and finds no files of a removed stack.
         }
     }
 
-    /// The hooks and conditions of the stack's services; empty if the cluster keeps no revisions.
+    /// The hooks and conditions of the stack's services; empty if it has no revisions.
     package func procedures(ofStack name: String) async throws -> [ServiceProcedure] {
         do {
             let revisions: [AccessJSON.Revision] = try await get(["stacks", name, "revisions"])
             return try (revisions.first?.Procedures ?? []).map { try $0.procedure() }
-        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) || failure.isBlockedByProxy
-        {
+        } catch let failure as CommandFailure where failure.isMissing {
             return []
         }
     }
@@ -73,19 +64,18 @@ extension EngineClient {
     package func rememberedSpecs(ofStack name: String) async throws -> [Docker.ServiceSpec] {
         do {
             return try await revisions(ofStack: name).flatMap(\.Services)
-        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
-            // No revisions: the stack has none, the daemon is too old, or a node cannot read them yet.
+        } catch let failure as CommandFailure where failure.isMissing {
             return []
         }
     }
 
     /// Newest first.
     package func revisions(ofStack name: String) async throws -> [Docker.Revision] {
-        try await newer { try await get(["stacks", name, "revisions"]) }
+        try await get(["stacks", name, "revisions"])
     }
 
     /// Newest first.
     package func revisions(ofService name: String) async throws -> [Docker.Revision] {
-        try await newer { try await get(["services", name, "revisions"]) }
+        try await get(["services", name, "revisions"])
     }
 }

@@ -31,10 +31,7 @@ extension EngineClient {
         if scales { query.append(("scale", "true")) }
         query += extra
         let answer = try await post(
-            ["services", service.ID, "update"], query,
-            spec.clearingOmissions(of: service.Spec),
-            headers: headers,
-            as: Docker.Updated.self)
+            ["services", service.ID, "update"], query, spec, headers: headers, as: Docker.Updated.self)
         for warning in answer.Warnings ?? [] where printsWarnings { output.error("WARNING: \(warning)") }
         return answer
     }
@@ -59,7 +56,6 @@ extension EngineClient {
     /// The services that the managers would refuse, if they were deployed in this order after removing others.
     ///
     /// - Parameter outcome: the start of the error, such as `nothing was deployed`.
-    /// - Returns: empty if the daemon is too old to tell. It checks each service again when that is written.
     package func refusals(
         of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = [], before outcome: String
     ) async throws -> [(name: String, reason: String)] {
@@ -76,7 +72,6 @@ extension EngineClient {
             )
             .compactMap { trial in trial.Refusal.map { (trial.Name, $0) } }
         } catch var failure as CommandFailure {
-            if failure.isUnknownRoute { return [] }
             failure.message = "\(outcome): \(failure.message)"
             throw failure
         }
@@ -89,9 +84,7 @@ extension EngineClient {
         if specs.isEmpty { return [:] }
         let request = Docker.PlacementTrial(Services: specs.map(Docker.ServiceSpec.init), Removed: removed.map(\.ID))
         do {
-            let outcomes: [Docker.TrialOutcome] = try await newer {
-                try await post(["services", "placement"], [], request)
-            }
+            let outcomes: [Docker.TrialOutcome] = try await post(["services", "placement"], [], request)
             return Dictionary(outcomes.map { ($0.Name, $0) }) { first, _ in first }
         } catch {
             output.warning("cannot check whether there are nodes for the tasks: \(error)")
@@ -106,44 +99,4 @@ extension EngineClient {
         let filters = ids.count > CommandLimits.namedNodes ? [] : try EngineClient.filters(ids.map { ("id", $0) })
         return try await get(["nodes"], filters, as: [Docker.Node].self)
     }
-}
-
-extension Docker.ServiceSpec {
-    /// The spec as an update states it, so that the daemon keeps nothing of the current one.
-    func clearingOmissions(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
-        clearingOmittedAddresses(of: current).clearingOmittedHostSettings(of: current)
-    }
-
-    /// Sets omitted static addresses to the empty string, because daemons before 0.4.0 would keep them. If the service
-    /// has none, the field stays absent, for compatibility with older managers.
-    func clearingOmittedAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
-        guard current.hasOwnAddress else { return self }
-        var spec = self
-        spec.TaskTemplate?.Networks = TaskTemplate?.Networks?.map { attachment in
-            var attachment = attachment
-            attachment.IPv4Address = attachment.IPv4Address ?? ""
-            return attachment
-        }
-        return spec
-    }
-
-    /// Clears omitted host settings and hooks explicitly, because daemons before 0.4.0 would keep them.
-    func clearingOmittedHostSettings(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
-        guard let former = current.TaskTemplate?.ContainerSpec, var container = TaskTemplate?.ContainerSpec else {
-            return self
-        }
-        if former.HostConfig != nil { container.HostConfig = container.HostConfig ?? Docker.HostConfig() }
-        if former.PostStart != nil { container.PostStart = container.PostStart ?? [] }
-        if former.PreStop != nil { container.PreStop = container.PreStop ?? [] }
-        var spec = self
-        spec.TaskTemplate?.ContainerSpec = container
-        if current.TaskTemplate?.Resources?.MemorySwappiness != nil, TaskTemplate?.Resources?.MemorySwappiness == nil {
-            var resources = TaskTemplate?.Resources ?? Docker.ResourceRequirements()
-            resources.MemorySwappiness = -1
-            spec.TaskTemplate?.Resources = resources
-        }
-        return spec
-    }
-
-    var hasOwnAddress: Bool { TaskTemplate?.Networks?.contains { $0.IPv4Address?.isEmpty == false } ?? false }
 }

@@ -6,10 +6,10 @@ package import SwarmClient
 /// The stored variables of stacks.
 extension EngineClient {
     package func variableList(ofStack name: String) async throws -> StackVariableList {
-        try await newer { try await get(["stacks", name, "variables"], as: StackVariableList.self) }
+        try await get(["stacks", name, "variables"], as: StackVariableList.self)
     }
 
-    /// Empty for Docker's and older daemons, which store none.
+    /// Empty for a user who may not list them.
     package func variables(ofStack name: String) async throws -> StoredVariables {
         // The compose reader says what is wrong with the name.
         guard ComposeLoader.isStackName(name) else { return StoredVariables() }
@@ -17,15 +17,7 @@ extension EngineClient {
         do {
             // The audit log records each reading of values.
             if try await get(path, as: StackVariableList.self).Names.isEmpty { return StoredVariables() }
-        } catch let failure as CommandFailure where failure.lacksDeployments {
-            if failure.isBlockedByProxy {
-                let filters = try EngineClient.filters([EngineClient.stackFilter(name)])
-                let services = try await get(["services"], filters, as: [Docker.Service].self)
-                if services.contains(where: { $0.Spec.Labels?[StackLabels.templates] != nil }) {
-                    throw CommandFailure(
-                        "stack \(name) uses stored variables: let the proxy pass /stacks/\(name)/variables")
-                }
-            }
+        } catch let failure as CommandFailure where failure.isForbidden {
             // The deployment's own requests report a lack of rights.
             return StoredVariables()
         }
@@ -46,7 +38,7 @@ extension EngineClient {
         async throws -> (lines: [String], next: StackVariableList.Step?)
     {
         let change = StackVariableChange(Values: values, Remove: removed)
-        let list: StackVariableList = try await newer { try await post(["stacks", name, "variables"], [], change) }
+        let list: StackVariableList = try await post(["stacks", name, "variables"], [], change)
         var notes = list.Overridden.filter { values[$0] != nil }.map {
             "Commits keep the value that `git follow` has for \($0), until an administrator removes it there"
         }

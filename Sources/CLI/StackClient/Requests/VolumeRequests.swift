@@ -14,12 +14,12 @@ extension EngineClient {
     package func clusterVolumes(
         _ detail: VolumeDetail, _ filters: [(String, String)] = []
     ) async throws -> Docker.ClusterVolumeList {
-        try await newer { try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters) }
+        try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters)
     }
 
     @discardableResult
     package func useVolume(_ query: [(String, String)]) async throws -> Docker.VolumeChosen {
-        try await newer { try await post(["swarm", "volumes", "use"], query) }
+        try await post(["swarm", "volumes", "use"], query)
     }
 }
 

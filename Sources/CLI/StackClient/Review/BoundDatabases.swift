@@ -38,7 +38,7 @@ struct BoundDatabases {
         let binds = BoundDatabases(survey.plan, running: survey.deployed.map(\.Spec))
         do {
             return binds.losses(try await engine.presence(of: binds.services.keys.sorted(), forStack: survey.plan.name))
-        } catch let failure as CommandFailure where failure.httpStatus == 403 || failure.httpStatus == 404 {
+        } catch let failure as CommandFailure where failure.isForbidden {
             // Viewers may preview a deployment, but not ask about paths.
             return []
         }

@@ -14,11 +14,7 @@ struct ExternalVolumes {
         let specs: [ServiceSpec] = survey.plan.services.map(\.spec)
         let mounted = Set(specs.flatMap { $0.task.container.mounts.compactMap(\.folderName) })
         missing = survey.plan.externalVolumes.filter { mounted.contains($0.key) && !$0.key.contains("{{") }
-        do { try await dropExisting(for: survey.plan.name, engine) } catch let failure as CommandFailure
-            where failure.httpStatus == 404
-        {
-            missing = [:]
-        }
+        try await dropExisting(for: survey.plan.name, engine)
         let running: [Docker.Mount] = survey.deployed.flatMap { $0.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [] }
         // A take-over copies its volumes after the preview.
         let isTakeOver: Bool = survey.deployed.isEmpty && specs.contains { $0.labels[TakenOver.label] != nil }

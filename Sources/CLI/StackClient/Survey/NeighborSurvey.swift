@@ -36,11 +36,13 @@ extension EngineClient {
         return "This machine has Compose projects (\(names)): `swarmctl migrate compose` shows how to move them here"
     }
 
-    /// Empty for a daemon of the last release, which lacks the route.
     private func neighbors() async throws -> [Docker.DaemonContent] {
         do {
             return try await get(["system", "neighbors"])
-        } catch let failure as CommandFailure where failure.lacksDeployments {
+        } catch let failure as CommandFailure where failure.isForbidden {
+            return []
+        } catch let failure as CommandFailure where failure.httpStatus == 501 {
+            // For 0.9.0: its daemon lacks the route, and calls any such route below /system unsupported.
             return []
         }
     }

@@ -47,13 +47,7 @@ extension PolicyVerdict {
     init?(on plan: StackPlan, removing removals: [Docker.Service], ofAnyUser: Bool = false, _ engine: EngineClient)
         async throws
     {
-        let view: PolicyView
-        do {
-            view = try await engine.get(["stacks", plan.name, "policy"])
-        } catch let failure as CommandFailure where !ofAnyUser && (failure.isUnknownRoute || failure.isBlockedByProxy) {
-            // The managers check each write in any case.
-            return nil
-        }
+        let view: PolicyView = try await engine.get(["stacks", plan.name, "policy"])
         guard view.Applies || ofAnyUser else { return nil }
         var trial = PolicyTrial()
         trial.Networks = plan.networks.compactMap { network in

@@ -37,15 +37,7 @@ package struct DataWait {
 
 extension EngineClient {
     /// - Parameter services: names or IDs; empty for all.
-    /// - Returns: nothing from a daemon before 0.5.0.
     package func slotVolumes(of services: [String] = [], measures: Bool = false) async throws -> [Docker.SlotVolume] {
-        do {
-            return try await reportedSlotVolumes(of: services, measures: measures)
-        } catch let failure as CommandFailure where failure.isUnknownRoute { return [] }
-    }
-
-    /// - Throws: for a daemon before 0.5.0.
-    package func reportedSlotVolumes(of services: [String], measures: Bool) async throws -> [Docker.SlotVolume] {
         let query = try EngineClient.filters(services.map { ("service", $0) }) + (measures ? [("size", "1")] : [])
         return try await get(["swarm", "volumes", "slots"], query)
     }

@@ -22,11 +22,10 @@ extension EngineClient {
         let history: [Docker.Revision]
         do {
             history = try await revisions(ofStack: name)
-        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
+        } catch let failure as CommandFailure where failure.isMissing {
             return nil
         }
-        // Daemons before 0.5.0 name no target, and choose the revision before the current one.
-        let chosen = history.dropFirst().first { $0.RollbackTarget != false }
+        let chosen = history.dropFirst().first { $0.RollbackTarget == true }
         let found = number == nil ? chosen : history.first(where: { $0.Number == number })
         guard let target = found else { return nil }
         let services = try await self.services(ofStack: name)

@@ -21,12 +21,9 @@ extension Docker.Task {
 }
 
 extension Docker.SwarmSpec {
-    /// A manager before 0.5.0 shows the settings as labels.
     package var shownProtections: ClusterModel.Protections {
-        var labels = Labels ?? [:]
-        guard let stated = Protections else { return ClusterModel.Protections(takenFrom: &labels) }
-        return ClusterModel.Protections(
-            isolatesIngress: stated.IsolateIngress == true, usesAppArmor: stated.AppArmor == true)
+        ClusterModel.Protections(
+            isolatesIngress: Protections?.IsolateIngress == true, usesAppArmor: Protections?.AppArmor == true)
     }
 }
 

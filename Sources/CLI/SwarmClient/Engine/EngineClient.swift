@@ -234,7 +234,7 @@ package struct EngineClient: Sendable {
             if failure.httpStatus == 404, method != "POST", path.count == 2, path[0] == "services" {
                 failure.missingServices = [path[1]]
             }
-            throw failure
+            throw explained(failure, of: method, path)
         }
         return response
     }

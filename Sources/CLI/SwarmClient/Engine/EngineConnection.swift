@@ -13,8 +13,6 @@ package struct EngineConnection {
     /// Bytes received together with the response head.
     private var rest: ByteBuffer?
     package let sender: Sender
-    /// Whether the response head announces frames.
-    package private(set) var hasFrames = false
 
     /// The sending half.
     package struct Sender: Sendable {
@@ -70,7 +68,6 @@ package struct EngineConnection {
         var body = Array(answer[head.length...])
         guard head.status >= 400 else {
             rest = ByteBuffer(bytes: body)
-            hasFrames = head.hasFrames
             return
         }
         while body.count < min(head.bodyLength ?? .max, ClientLimits.answerBytes), let piece = try await next() {
@@ -100,7 +97,6 @@ struct AnswerHead: Hashable {
     var bodyLength: Int?
     /// The length of the head in bytes.
     var length: Int
-    var hasFrames: Bool
     var cause: Cause?
 
     /// Returns nil while the head is incomplete.
@@ -112,7 +108,6 @@ struct AnswerHead: Hashable {
         let words = lines[0].split(separator: " ")
         status = words.count > 1 ? Int(words[1]) ?? 500 : 500
         let fields = lines.dropFirst().map { $0.split(separator: ":", maxSplits: 1).map(String.init) }
-        hasFrames = lines.contains { $0.lowercased() == "content-type: application/vnd.docker.multiplexed-stream" }
         let value = { (name: String) -> String? in
             fields.first { $0.count == 2 && $0[0].lowercased() == name.lowercased() }.map { String($0[1].stripped) }
         }
@@ -129,7 +124,11 @@ extension EngineClient {
     ) async throws -> Result {
         let bytes = try content.map { try DockerJSON.encode($0) }
         return try await connect { connection in
-            try await connection.hijack(method, EngineClient.target(path, query), bytes)
+            do {
+                try await connection.hijack(method, EngineClient.target(path, query), bytes)
+            } catch let refusal as CommandFailure {
+                throw explained(refusal, of: method, path)
+            }
             return try await body(&connection)
         }
     }

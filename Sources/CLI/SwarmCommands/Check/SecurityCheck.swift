@@ -18,12 +18,11 @@ struct SecurityCheck: ClusterCommand {
         let users: [AccessJSON.User] = try await engine.get(["users"])
         let cluster: Docker.Swarm = try await engine.get(["swarm"])
         let services: [Docker.Service] = try await engine.get(["services"])
-        let advice = try await engine.problems()?.Advice
-        if advice == nil { Console.error("The firewalls were not checked: that needs a manager of 0.7.0 or later.") }
-        var facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice ?? [])
+        guard let advice = try await engine.problems().Advice else {
+            throw CommandFailure("the manager cannot read the state of the cluster: see `swarmctl status`")
+        }
+        var facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice)
         facts.networks = try await engine.get(["networks"])
-        let version: Docker.VersionInfo = try await engine.get(["version"])
-        facts.kernel = KernelVersion(release: version.KernelVersion)
         let deployers = Rights.limited(deploy: users.flatMap(\.Deploy), view: [])
         let stacks = Set(services.compactMap { $0.Spec.Labels?[ClusterTask.stackLabel] })
         for stack in stacks.sorted() where deployers.mayDeploy(stack) {

@@ -43,11 +43,6 @@ extension SecurityFacts {
                 subject: .protections, severity: .note, message: $0.Summary,
                 remedy: $0.Details.joined(separator: " "))
         }
-        if let kernel, specs.contains(where: { $0.task.container.userNamespace != .host }) {
-            found += kernel.userNamespaceFindings.map {
-                SecurityFinding(subject: .protections, message: "on this manager, " + $0.message, remedy: $0.remedy)
-            }
-        }
         return found + specs.compactMap(Self.unfitUserNamespace) + policies.compactMap(Self.missingDemands)
     }
 

@@ -27,8 +27,6 @@ struct SecurityFacts {
     var networks: [Docker.Network] = []
     /// The policies of the stacks that have deployers.
     var policies: [PolicyView] = []
-    /// The answering manager's. Other nodes do not report theirs.
-    var kernel: KernelVersion?
 
     /// Returns the warnings, and then the notes.
     func findings() throws -> [SecurityFinding] {

@@ -47,7 +47,7 @@ struct DiskUsageCommand: EngineCommand {
         let usedCache = cache.filter(\.InUse)
         func size(_ list: [Docker.BuildCacheRecord]) -> Int64 { list.reduce(0) { $0 + $1.Size } }
         let total = usage.LayersSize ?? 0
-        // Daemons before 0.7.0 do not say what the cluster still needs.
+        // Only the daemon knows what the cluster still needs.
         let freeImages: Int64 = usage.PrunableImagesSize ?? (usedImages.isEmpty ? total : max(0, total - needed))
         let unusedVolumes: Int64 = size(volumes) - size(usedVolumes)
         return [

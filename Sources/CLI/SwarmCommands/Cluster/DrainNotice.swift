@@ -27,8 +27,8 @@ package enum DrainNotice {
         for node in nodes { names.append(try await engine.nodeName(node)) }
         do {
             return try await engine.get(["swarm", "volumes", "stops"], [("nodes", names.joined(separator: ","))])
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // A daemon of 0.9.0 cannot tell.
+        } catch let failure as CommandFailure where failure.isUnknownRoute {
+            // For 0.9.0: its daemon lacks the route.
             return []
         }
     }
@@ -48,13 +48,7 @@ package enum DrainNotice {
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         let services = try await engine.get(["services"], as: [Docker.Service].self)
-        let moves: [Docker.DrainMove]
-        do {
-            moves = try await engine.get(["swarm", "volumes", "drain"], [("node", name)])
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // An older daemon moves no volumes.
-            moves = []
-        }
+        let moves: [Docker.DrainMove] = try await engine.get(["swarm", "volumes", "drain"], [("node", name)])
         var dismissed: Set<String> = []
         // Without the list, the notice only names more folders.
         if services.contains(where: { !$0.unheldFolders.isEmpty }),

@@ -21,10 +21,8 @@ struct KitPassword: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         guard let file else {
-            let found: Docker.RepositoryCreate = try await engine.newer {
-                try await engine.post(
-                    BackupRepositories.path + ["password"], BackupAnswer.query(repository: repository))
-            }
+            let found: Docker.RepositoryCreate = try await engine.post(
+                BackupRepositories.path + ["password"], BackupAnswer.query(repository: repository))
             return Console.line(found.Password ?? "")
         }
         let kit = try KitFile(path: file)

@@ -66,13 +66,13 @@ extension KitCoverage {
     fileprivate static func choose(_ arguments: [String], _ verb: String, _ engine: EngineClient) async throws
         -> [String]
     {
-        let listed = try await engine.newer { try await engine.get(path, as: Docker.Coverage.self) }.Items.map(\.Name)
+        let listed = try await engine.get(path, as: Docker.Coverage.self).Items.map(\.Name)
         let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
         let names = arguments.map { text -> String in
             listed.contains(text) || volumes.contains(text) ? text : absolute(text)
         }
         for name in names {
-            _ = try await engine.newer { try await engine.send("POST", path + [verb], [("name", name)]) }
+            try await engine.send("POST", path + [verb], [("name", name)])
         }
         return names
     }

@@ -92,7 +92,7 @@ struct KitCreate: EngineCommand {
 extension EngineClient {
     /// The content of a kit's file. The request changes nothing.
     package func draftKit(_ draft: Docker.KitDraft) async throws -> KitFile {
-        try await newer { try await post(KitCommand.path + ["draft"], [], draft) }
+        try await post(KitCommand.path + ["draft"], [], draft)
     }
 
     /// Creates the kit's repositories, and begins the scheduled backups.
@@ -112,12 +112,12 @@ extension EngineClient {
         }
     }
 
-    package func endKit() async throws { _ = try await newer { try await send("DELETE", KitCommand.path) } }
+    package func endKit() async throws { try await send("DELETE", KitCommand.path) }
 }
 
 extension KitCommand {
     static func saveState(_ engine: EngineClient) async throws {
-        let answer = try await engine.newer { try await engine.answer("POST", KitCommand.path + ["state"]) }
+        let answer = try await engine.answer("POST", KitCommand.path + ["state"])
         let saved = try await BackupAnswer.follow(answer.body, of: "the cluster's state", to: engine.output)
         engine.output.line(
             "Saved the cluster's state, with \(Humanize.size(Int64(clamping: saved.Total ?? 0))) of images and shipped "

@@ -75,7 +75,7 @@ package enum KitCoverage {
 
     /// The backups' ages and problems. With a kit, the managers also open the newest state with it.
     package static func check(_ kit: KitFile?, _ engine: EngineClient) async throws -> Docker.Coverage {
-        try await engine.newer { try await engine.post(path + ["check"], kit == nil ? [] : [("kit", "1")], kit) }
+        try await engine.post(path + ["check"], kit == nil ? [] : [("kit", "1")], kit)
     }
 
     /// The data that a kit would back up, with sizes and pauses.
@@ -102,7 +102,7 @@ package enum KitCoverage {
     /// - Parameter isFirst: the user has seen the sizes, so the data of removed services is included. Volumes with
     ///   `x-backup` are then left out if they have a backup.
     package static func backUpAll(_ engine: EngineClient, isFirst: Bool) async throws {
-        let items = try await engine.newer { try await engine.get(path, as: Docker.Coverage.self) }.Items
+        let items = try await engine.get(path, as: Docker.Coverage.self).Items
             .filter { $0.SavedBy != nil && (isFirst ? $0.SavedAt == nil : $0.Note == nil) }
         try await backUp(items, engine)
     }

@@ -72,22 +72,19 @@ struct UnlockKeyCommand: EngineCommand {
     static func lock(
         _ engine: EngineClient, _ spec: Docker.SwarmSpec, version: UInt64, isQuiet: Bool = false, onDone: () -> Void
     ) async throws {
-        func show(_ key: String) { if isQuiet { Console.line(key) } else { explain(key) } }
-        let former = try await present(engine)
         let new = try await engine.get(["swarm", "unlockkey"], [("fresh", "true")], as: Docker.UnlockKey.self).UnlockKey
-        // An older daemon, or Docker's, only generates the key when it locks.
-        let isKnown = new != former
-        if isKnown { show(new) }
+        // Docker's daemon ignores `fresh`, and would lock with another key than the one that is printed.
+        guard new != (try await present(engine)) else { throw engine.lacks("the request for a new unlock key") }
+        if isQuiet { Console.line(new) } else { explain(new) }
         do {
             try await engine.send(
                 "POST", ["swarm", "update"], [("version", String(version)), ("rotateManagerUnlockKey", "true")], spec,
-                headers: isKnown ? [("X-Swarm-Unlock-Key", new)] : [])
+                headers: [("X-Swarm-Unlock-Key", new)])
         } catch {
-            if isKnown { Console.error("The key above is in force only where `swarmctl unlock-key` prints it, too.") }
+            Console.error("The key above is in force only where `swarmctl unlock-key` prints it, too.")
             throw error
         }
         onDone()
-        if !isKnown { show(try await present(engine)) }
     }
 
     static func explain(_ key: String) {
@@ -152,23 +149,11 @@ struct UpdateCommand: EngineCommand {
         spec.AddAddrPools = defaultAddrPoolAdd.isEmpty ? nil : defaultAddrPoolAdd
         let wasLocked = swarm.Spec.EncryptionConfig?.AutoLockManagers == true
         if autolock == true, !wasLocked {
-            try await UnlockKeyCommand.lock(engine, spec, version: swarm.Version.Index) {
+            return try await UnlockKeyCommand.lock(engine, spec, version: swarm.Version.Index) {
                 Console.line("Swarm updated.")
             }
-            return try await confirm(engine)
         }
         try await engine.send("POST", ["swarm", "update"], [("version", String(swarm.Version.Index))], spec)
-        try await confirm(engine)
         Console.line("Swarm updated.")
-    }
-
-    /// Older daemons ignore the settings that they do not know.
-    private func confirm(_ engine: EngineClient) async throws {
-        try await protections.confirm(engine)
-        if defaultAddrPoolAdd.isEmpty { return }
-        let pools = try await engine.get(["swarm"], as: Docker.Swarm.self).DefaultAddrPool
-        if let missing = defaultAddrPoolAdd.first(where: { !pools.contains(IPv4Network($0)?.description ?? $0) }) {
-            throw CommandFailure("the pool \(missing) was not added: upgrade this manager to 0.6.0 or later")
-        }
     }
 }

@@ -14,7 +14,6 @@ struct NodeDisks {
     init(of nodes: [Docker.Node], _ engine: EngineClient) async {
         let ready = nodes.filter { $0.Status.State == "ready" }
         let answers = await NodeDisks.ask(ready.map(\.ID), engine)
-        // Older nodes answer without a disk.
         troubles = answers.compactMapValues { $0.first?.disk_stats.flatMap(NodeDisks.trouble) }
         silent = ready.filter { answers[$0.ID] == nil }.map { $0.Description?.Hostname ?? $0.ID }.sorted()
     }
@@ -42,11 +41,6 @@ struct NodeDisks {
         return inodes >= CommandLimits.fullDiskPercent ? "\(inodes)% of inodes used" : nil
     }
 
-    /// Whether the node or the manager is too old for the request, which is no reason for a warning.
-    static func isUnsupported(_ error: any Error) -> Bool {
-        [400, 403, 404].contains((error as? CommandFailure)?.httpStatus)
-    }
-
     private static func ask(_ nodes: [String], _ engine: EngineClient) async -> [String: [Docker.ContainerStats]] {
         let deadline = ContinuousClock.now + .seconds(CommandLimits.diskAnswerSeconds)
         return await withTaskGroup(of: (String, [Docker.ContainerStats]?).self) { group in
@@ -58,7 +52,10 @@ struct NodeDisks {
                     do {
                         let answer = try await machine(node, engine)
                         return (node, answer)
-                    } catch { return (node, isUnsupported(error) ? [] : nil) }
+                    } catch let failure as CommandFailure where failure.isForbidden || failure.isMissing {
+                        // The user may not ask, or the node has been removed meanwhile.
+                        return (node, [])
+                    } catch { return (node, nil) }
                 }
             }
             for await (id, answer) in group { answers[id] = answer }

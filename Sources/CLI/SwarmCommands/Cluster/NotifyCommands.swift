@@ -17,7 +17,7 @@ struct NotifyCommand: AsyncParsableCommand {
     }
 
     fileprivate static func receivers(_ engine: EngineClient) async throws -> [Docker.ReceiverStatus] {
-        try await engine.newer { try await engine.get(["receivers"], as: [Docker.ReceiverStatus].self) }
+        try await engine.get(["receivers"], as: [Docker.ReceiverStatus].self)
     }
 }
 
@@ -146,7 +146,7 @@ extension EngineClient {
 
     @discardableResult
     package func addReceiver(_ settings: Docker.ReceiverSettings) async throws -> Docker.ReceiverStatus {
-        let added = try await newer { try await post(["receivers"], [], settings, as: Docker.ReceiverStatus.self) }
+        let added = try await post(["receivers"], [], settings, as: Docker.ReceiverStatus.self)
         let choice = settings.Format == nil && added.Format != "mail" ? " (--format chooses another)" : ""
         let content =
             settings.Ping == nil ? "messages in the format \(added.Format)\(choice)" : "a \(added.shownFormat)"
@@ -156,13 +156,13 @@ extension EngineClient {
 
     package func testReceiver(_ name: String) async throws {
         try NotifyCommand.check([name])
-        _ = try await newer { try await send("POST", ["receivers", name, "check"]) }
+        try await send("POST", ["receivers", name, "check"])
         output.line("\(name) has accepted the test.")
     }
 
     package func removeReceivers(_ names: [String]) async throws {
         try NotifyCommand.check(names)
-        try await newer { try await remove("receivers", names) }
+        try await remove("receivers", names)
     }
 }
 

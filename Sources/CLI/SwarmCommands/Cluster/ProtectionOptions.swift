@@ -1,7 +1,5 @@
 import ArgumentParser
-import ClusterModel
 import DockerSchema
-import SwarmClient
 
 /// The options of `init` and `update` for the limits that nodes put on all containers.
 struct ProtectionOptions: ParsableArguments {
@@ -18,18 +16,5 @@ struct ProtectionOptions: ParsableArguments {
     var wanted: Docker.Protections? {
         isolateIngress == nil && apparmor == nil
             ? nil : Docker.Protections(IsolateIngress: isolateIngress, AppArmor: apparmor)
-    }
-
-    /// Fails if the manager has not applied the options: one before 0.5.0 ignores them.
-    func confirm(_ engine: EngineClient) async throws {
-        if wanted == nil { return }
-        let found = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.shownProtections
-        if isolateIngress ?? found.isolatesIngress == found.isolatesIngress,
-            apparmor ?? found.usesAppArmor == found.usesAppArmor
-        {
-            return
-        }
-        throw CommandFailure(
-            "this manager does not know --isolate-ingress and --apparmor: upgrade it to 0.5.0 or later")
     }
 }

@@ -49,8 +49,6 @@ enum RemovalNotice {
         var doubt: String?
         do {
             volumes = try await engine.clusterVolumes(.stored)
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // An older daemon has no such list, and no standby copies.
         } catch {
             doubt = "cannot tell whether standby copies take over from \(name): \(error)"
         }

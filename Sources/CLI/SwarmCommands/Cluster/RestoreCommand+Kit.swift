@@ -135,8 +135,7 @@ struct KitRestoreOptions: ParsableArguments {
                 }
             }
         } catch let failure as CommandFailure {
-            throw failure.httpStatus == 404
-                ? CommandFailure("this node's swarmd is too old for kits: upgrade it") : failure
+            throw failure
         } catch { reason = " (\(error))" }
         throw CommandFailure("the connection to swarmd has ended\(reason): run the same command again to go on")
     }

@@ -7,13 +7,7 @@ extension StatusCommand {
     /// The problems, with the history since a time or an age. The manager's clock decides what an age means.
     static func list(since: String, _ engine: EngineClient) async throws -> Docker.ProblemList {
         let time = Timestamp(rfc3339: since) != nil || Int64(since) != nil ? since : "\(try age(since))ns"
-        let list = try await engine.newer {
-            try await engine.get(["swarm", "problems"], [("since", time)], as: Docker.ProblemList.self)
-        }
-        guard list.History != nil || list.Incomplete != nil else {
-            throw CommandFailure("--since: this manager keeps no history: upgrade it to 0.7.0")
-        }
-        return list
+        return try await engine.get(["swarm", "problems"], [("since", time)])
     }
 
     private static func age(_ text: String) throws -> Int64 {

@@ -41,12 +41,12 @@ struct StatusCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         for (method, ids, result) in [("POST", dismiss, "dismissed"), ("DELETE", undismiss, "shown again")] {
             for id in ids {
-                _ = try await engine.newer { try await engine.send(method, ["swarm", "dismissals"], [("id", id)]) }
+                try await engine.send(method, ["swarm", "dismissals"], [("id", id)])
                 Console.row("The advice \(id) is \(result).")
             }
         }
         guard dismiss.isEmpty, undismiss.isEmpty else { return }
-        let list = if let since { try await Self.list(since: since, engine) } else { try await Self.list(engine) }
+        let list = if let since { try await Self.list(since: since, engine) } else { try await engine.problems() }
         if json {
             Console.line(try DockerJSON.text(list, pretty: true))
         } else {
@@ -63,15 +63,6 @@ struct StatusCommand: EngineCommand {
             if let reason = list.Incomplete { Console.row("There may be more: \(reason).") }
         }
         if !list.Problems.isEmpty { throw ExitCode(CommandFailure.Status.notReached.rawValue) }
-    }
-
-    private static func list(_ engine: EngineClient) async throws -> Docker.ProblemList {
-        if let list = try await engine.problems() { return list }
-        let troubles = try await ClusterSurvey(engine, usage: ClusterUsage()).troubles
-        return Docker.ProblemList(
-            Problems: troubles.filter(\.isFailure).map { Docker.ClusterProblem($0) },
-            Incomplete:
-                "the daemon is older than 0.6.0 or behind a proxy, so only nodes, services and volumes were checked")
     }
 
     private static func lines(of list: Docker.ProblemList, now: Timestamp) -> [String] {
@@ -126,31 +117,5 @@ struct StatusCommand: EngineCommand {
 }
 
 extension EngineClient {
-    /// Nil if the daemon is too old for the list, or a proxy does not pass it.
-    package func problems() async throws -> Docker.ProblemList? {
-        do {
-            return try await get(["swarm", "problems"], as: Docker.ProblemList.self)
-        } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
-            return nil
-        }
-    }
-}
-
-extension Docker.ClusterProblem {
-    /// A trouble that the client has found in an older daemon's lists.
-    fileprivate init(_ trouble: ClusterTrouble) {
-        let object = trouble.kind.rawValue
-        self.init(
-            Kind: "other", isFailure: true, Object: object, ObjectID: trouble.id, Name: trouble.name,
-            Summary: "\(object.capitalizedFirst) \(trouble.name) needs attention")
-        (Since, Details, Services) = (trouble.since, trouble.reasons, trouble.services)
-        self.TaskID = trouble.task
-        switch trouble.kind {
-        case .node: Remedies = [Docker.Remedy("See the nodes", "swarmctl", "node", "ls")]
-        case .service:
-            Remedies = [Docker.Remedy("See its tasks", "swarmctl", "service", "ps", "--no-trunc", trouble.name)]
-        case .volume: Remedies = [Docker.Remedy("See the volumes", "swarmctl", "volume", "ls", "--cluster")]
-        case .stack, .other: break
-        }
-    }
+    package func problems() async throws -> Docker.ProblemList { try await get(["swarm", "problems"]) }
 }

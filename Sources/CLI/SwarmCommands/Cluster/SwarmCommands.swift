@@ -106,7 +106,6 @@ struct InitCommand: EngineCommand {
             Console.line("")
             UnlockKeyCommand.explain(key)
         }
-        try await protections.confirm(engine)
         await check.run(engine, hasPeers: false)
         if let hint = await engine.hintOnComposeProjects() { Console.error(hint) }
     }

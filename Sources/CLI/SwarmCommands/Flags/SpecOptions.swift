@@ -147,7 +147,7 @@ struct SpecOptions: ParsableArguments {
 }
 
 extension Docker.ServiceSpec {
-    /// Sets the endpoint mode. `stable` is written as `dnsrr` plus a label, which older managers also accept.
+    /// Sets the endpoint mode. `stable` is written as `dnsrr` plus a label.
     mutating func setEndpointMode(_ mode: String) {
         let isStable = mode == StableNames.mode
         EndpointSpec = Docker.EndpointSpec(Mode: isStable ? "dnsrr" : mode, Ports: EndpointSpec?.Ports)

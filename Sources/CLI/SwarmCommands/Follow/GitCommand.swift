@@ -34,9 +34,7 @@ struct GitList: EngineCommand {
     private static let commitDigits = 7
 
     func run(_ engine: EngineClient) async throws {
-        let views = try await engine.newer {
-            try await engine.get(["sources"], SourceView.query, as: [SourceView].self)
-        }
+        let views = try await engine.get(["sources"], SourceView.query, as: [SourceView].self)
         let now = LocalTime.now
         let columns = [
             ("STACK", "Stack"), ("BRANCH", "Branch"), ("COMMIT", "Commit"), ("AUTHOR", "Author"),
@@ -96,7 +94,7 @@ struct GitInspect: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var found: [JSONValue] = []
         for name in names {
-            found.append(try await engine.newer { try await engine.get(["stacks", name, "source"], SourceView.query) })
+            found.append(try await engine.get(["stacks", name, "source"], SourceView.query))
         }
         try Inspection.print(found, format: format)
     }
@@ -115,7 +113,7 @@ struct GitKey: EngineCommand {
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
-        let view = try await engine.newer { try await engine.get(["stacks", name, "source"], as: SourceView.self) }
+        let view = try await engine.get(["stacks", name, "source"], as: SourceView.self)
         guard let key = view.DeployKey else {
             throw CommandFailure("stack \(name) has no deploy key, because it follows no SSH URL of its own")
         }
@@ -143,7 +141,7 @@ struct GitSync: EngineCommand {
             Console.warning("a held commit stays held until `swarmctl stack approve`, unless its cause is gone")
         }
         let query = deploy ? [("deploy", "1")] : []
-        _ = try await engine.newer { try await engine.send("POST", ["stacks", name, "source", "sync"], query) }
+        try await engine.send("POST", ["stacks", name, "source", "sync"], query)
         Console.line(deploy ? "Stack \(name) is deployed again" : "The repository of stack \(name) is polled now")
     }
 }
@@ -161,7 +159,7 @@ struct GitPause: EngineCommand {
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
-        _ = try await engine.newer { try await engine.send("POST", ["stacks", name, "source", "pause"]) }
+        try await engine.send("POST", ["stacks", name, "source", "pause"])
         Console.line("Stack \(name) is paused")
     }
 }
@@ -179,7 +177,7 @@ struct GitResume: EngineCommand {
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
-        _ = try await engine.newer { try await engine.send("POST", ["stacks", name, "source", "resume"]) }
+        try await engine.send("POST", ["stacks", name, "source", "resume"])
         Console.line("Stack \(name) follows its branch")
     }
 }
@@ -197,12 +195,12 @@ struct GitUnfollow: EngineCommand {
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
-        _ = try await engine.newer { try await engine.send("DELETE", ["stacks", name, "source"]) }
+        try await engine.send("DELETE", ["stacks", name, "source"])
         Console.line("Stack \(name) is no longer deployed from git")
     }
 }
 
 extension SourceView {
-    /// Asks for the states that older clients do not know.
+    // For 0.9.0: its daemon names the state `held` only on request.
     package static let query = [("held", "1")]
 }

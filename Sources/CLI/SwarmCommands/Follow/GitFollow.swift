@@ -92,10 +92,6 @@ struct GitFollow: EngineCommand {
         for name in previewEnvRm where former?.Settings?.PreviewVariables?[name] == nil {
             Console.warning("--preview-env-rm: the previews had no variable \(name)")
         }
-        if former?.Settings != nil, former?.TokenUser == nil, change.settings.Token?.isEmpty == false, username == nil {
-            Console.error(
-                "WARNING: the daemon is too old to keep a token's user name: give --username unless it is git")
-        }
     }
 
     /// The settings of the options, without the URL and the branch.
@@ -150,29 +146,15 @@ extension EngineClient {
     fileprivate func storedSource(ofStack name: String) async throws -> SourceView? {
         do {
             return try await get(["stacks", name, "source"], as: SourceView.self)
-        } catch let failure as CommandFailure where failure.httpStatus == 404 { return nil }
+        } catch let failure as CommandFailure where failure.isMissing { return nil }
     }
 
     fileprivate func store(_ change: SourceChange, ofStack name: String) async throws -> SourceView {
         if change.settings.Token?.isEmpty == false, change.settings.URL.hasPrefix("http://") {
             output.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
         }
-        let answer = try await newer {
-            try await send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
-        }
-        let view = try DockerJSON.decode(SourceView.self, from: answer)
-        let wanted = change.settings
-        guard view.Settings?.PreviewVariables ?? [:] == wanted.PreviewVariables ?? [:],
-            view.Settings?.PreviewSecrets ?? [] == wanted.PreviewSecrets ?? []
-        else {
-            throw CommandFailure(
-                "the other settings are stored, but the daemon is too old for --preview-env and --preview-secret: upgrade it"
-            )
-        }
-        guard view.Settings?.Edition ?? "" == wanted.Edition ?? "" else {
-            throw CommandFailure("the other settings are stored, but the daemon is too old for --edition: upgrade it")
-        }
-        return view
+        let answer = try await send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
+        return try DockerJSON.decode(SourceView.self, from: answer)
     }
 }
 

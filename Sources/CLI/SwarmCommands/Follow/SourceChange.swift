@@ -21,8 +21,7 @@ enum SourceSetting: String, CaseIterable, ExpressibleByArgument {
 
 /// Completes the options of `git follow` with the stored settings. Pure.
 ///
-/// The client merges, so that daemons of 0.5.0 keep the settings too. It never sends stored credentials or trust back:
-/// the daemon keeps those, and only for an unchanged URL.
+/// It never sends stored credentials or trust back: the daemon keeps those, and only for an unchanged URL.
 struct SourceChange {
     /// The request's body.
     private(set) var settings: SourceSettings
@@ -135,10 +134,6 @@ struct SourceChange {
     private mutating func mergeAccount(user: String?) throws {
         let hasToken = user?.isEmpty == false
         try mergeBound(.token, \.Token, isStored: hasToken)
-        // An older daemon may have a token without saying so.
-        if unset.contains(.token), ["http://", "https://"].contains(where: settings.URL.hasPrefix) {
-            settings.Token = ""
-        }
         let former = hasToken && keepsURL && settings.Token != "" ? user : nil
         let name = try merged(.username, settings.Username, former) { $0 }
         settings.Username = name ?? former.map { _ in SourceSettings.usualUsername }

@@ -16,9 +16,7 @@ struct StackApprove: EngineCommand {
     @Argument(help: "Id of the held commit, or at least its first 7 digits") var commit: String
 
     func run(_ engine: EngineClient) async throws {
-        _ = try await engine.newer {
-            try await engine.send("POST", ["stacks", name, "source", "approve"], [("commit", commit)])
-        }
+        try await engine.send("POST", ["stacks", name, "source", "approve"], [("commit", commit)])
         Console.line("Commit \(commit) of stack \(name) is approved: `swarmctl git ls` shows its deployment")
     }
 }

@@ -55,7 +55,7 @@ struct HTTPInspect: EngineCommand {
     var format: String?
 
     func run(_ engine: EngineClient) async throws {
-        let status = try await engine.newer { try await engine.get(EngineClient.doorPath, as: JSONValue.self) }
+        let status = try await engine.get(EngineClient.doorPath, as: JSONValue.self)
         try Inspection.print([status], format: format)
     }
 }
@@ -77,7 +77,7 @@ struct HTTPRenew: EngineCommand {
         if force, !drop { throw CommandFailure("--force has no effect without --drop") }
         let name = try HostName(host)
         let query: [(String, String)] = [("host", name.description), ("drop", "\(drop)"), ("force", "\(force)")]
-        try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath + ["renew"], query) }
+        try await engine.send("POST", EngineClient.doorPath + ["renew"], query)
         var isServed = !drop
         if drop, !force {
             isServed = try await engine.doorReport().status.Routes.contains {
@@ -152,15 +152,7 @@ struct HTTPSet: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let request = try request(contents: Surroundings.current.contents)
-        if dnsHookCname != nil, try await engine.doorReport().status.Settings.DNSHookCNAME == nil {
-            throw CommandFailure("this manager would ignore --dns-hook-cname: upgrade it first")
-        }
-        if [ports, dnsProvider, dnsZone, dnsTokenFile].contains(where: { $0 != nil }),
-            try await engine.doorReport().status.Settings.Ports == nil
-        {
-            throw CommandFailure("this manager would ignore --ports and --dns-provider: upgrade it first")
-        }
-        try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath, [], request) }
+        try await engine.send("POST", EngineClient.doorPath, [], request)
         Console.line("Changed the front door's settings")
         if ports != nil, try await engine.doorReport().status.Nodes.count > 1 {
             Console.error("A node on which a new port is taken stays at its old ones: `swarmctl http ls` names it.")

@@ -25,7 +25,7 @@ struct HTTPLogs: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let query = [("tail", tail), ("follow", follow ? "1" : "0"), ("host", host ?? "")]
         let path = ["nodes", try await nodeID(engine), "http", "logs"]
-        let body = try await engine.newer { try await engine.stream("GET", path, query) }
+        let body = try await engine.stream("GET", path, query)
         do {
             for try await piece in body { Console.write(bytes: piece.readableBytesView) }
         } catch {

@@ -72,7 +72,7 @@ struct LogPosition {
         if !asked.hasTimes { shown.time = nil }
         if !asked.hasDetails { shown.details = nil }
         // A notice names a task, but has the manager's time.
-        if line.isNotice || line.stream == 2 && line.resemblesNotice { return try await show(shown.frame) }
+        if line.isNotice { return try await show(shown.frame) }
         let stream = Stream(task: line.task, number: line.stream)
         if let last = unconfirmed.removeValue(forKey: line.task), time > last { gaps.append(line.task) }
         guard isNew(time, in: stream) else { return }

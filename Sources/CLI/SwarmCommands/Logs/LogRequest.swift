@@ -38,7 +38,7 @@ package struct LogRequest: Sendable {
 
     var query: [(String, String)] {
         var query = [("stdout", "1"), ("stderr", "1"), ("tail", tail)]
-        // `newest` limits the lines of all tasks together. A 0.1.0 daemon only knows `tail`, which applies per task.
+        // `newest` limits the lines of all tasks together. `tail` applies to each task.
         if isOfTasks { query.append(("newest", tail)) }
         let flags = [("follow", follows), ("timestamps", hasTimes), ("details", hasDetails)]
         query += flags.filter(\.1).map { ($0.0, "1") }
@@ -53,23 +53,20 @@ package struct LogRequest: Sendable {
     }
 }
 
-/// The lines that a ``LogRequest`` asks for, also from a daemon that cannot search.
+/// The lines that a ``LogRequest`` asks for.
 package struct LogResponse: Sendable {
     package typealias Frame = LogDemultiplexer.Frame
 
     /// The failure of a command whose log ends with an error of the daemon, which it has printed.
     static var incomplete: CommandFailure { CommandFailure("the log is incomplete") }
 
-    package let engine: EngineClient
     let request: LogRequest
-    /// Nil if the daemon has ignored `grep`.
-    package let body: HTTPClientResponse.Body?
+    package let body: HTTPClientResponse.Body
 
     /// Calls `take` with the frames of each chunk, until the log ends.
     ///
     /// - Parameter inLines: makes each frame one line, which a terminal's chunks are not.
     package func read(inLines: Bool = false, _ take: ([Frame]) async throws -> Void) async throws {
-        guard let body else { return try await searchHere(take) }
         var frames = LogDemultiplexer(isRaw: request.isTerminal)
         var lines = LogLineSplitter()
         for try await piece in body {
@@ -78,31 +75,11 @@ package struct LogResponse: Sendable {
         }
         try await take(lines.end())
     }
-
-    /// Fetches all lines and searches them in this process. A followed log does not mark the end of its past lines, so
-    /// the last matches take a request of their own.
-    private func searchHere(_ take: ([Frame]) async throws -> Void) async throws {
-        guard var search = ClientLogSearch(request) else { return }
-        let requests = search.requests
-        for (index, request) in requests.enumerated() {
-            let body = try await engine.stream("GET", request.path, request.query)
-            var frames = LogDemultiplexer(isRaw: request.isTerminal)
-            for try await piece in body { try await take(try search.add(frames.add(piece.readableBytesView))) }
-            try await take(index + 1 < requests.count ? search.endPast() : try search.end())
-        }
-    }
 }
 
 extension EngineClient {
     /// Returns as soon as the daemon has accepted the request.
     package func logs(_ request: LogRequest) async throws -> LogResponse {
-        let response = try await answer("GET", request.path, request.query)
-        if request.parameters.contains(where: { $0 == ("kept", "builds") }),
-            !response.headers.contains(name: KeptLogSelection.header)
-        {
-            throw CommandFailure("this manager keeps no logs of builds: upgrade it to 0.7.0")
-        }
-        let isIgnored = request.grep != nil && !response.headers.contains(name: LogPattern.header)
-        return LogResponse(engine: self, request: request, body: isIgnored ? nil : response.body)
+        LogResponse(request: request, body: try await stream("GET", request.path, request.query))
     }
 }

@@ -76,11 +76,7 @@ struct NodeReboot: NodeVisitingCommand {
     }
 
     private func outlooks(of node: UpgradeNode, _ engine: EngineClient) async throws -> [RebootOutlook] {
-        do {
-            return try await engine.get(["swarm", "reboot"], [("node", node.id)], as: [RebootOutlook].self)
-        } catch let failure as CommandFailure where failure.isUnknownRoute {
-            throw CommandFailure("`node reboot` needs managers of 0.7.0 or later: run `swarmctl upgrade` first")
-        }
+        try await engine.get(["swarm", "reboot"], [("node", node.id)])
     }
 
     private func announce(_ pending: [UpgradeNode], own: String?, _ engine: EngineClient) async throws {

@@ -164,7 +164,7 @@ struct RegistryList: EngineCommand {
 extension EngineClient {
     /// The rows of `registry ls`.
     package func registryRows() async throws -> [[String: String]] {
-        let logins = try await newer { try await get(["registries"], as: [Docker.RegistryLogin].self) }
+        let logins = try await get(["registries"], as: [Docker.RegistryLogin].self)
         let now = LocalTime.now
         return logins.map { login in
             [
@@ -181,11 +181,11 @@ extension EngineClient {
         var body = Docker.AuthConfig()
         (body.username, body.password) = (username, password)
         body.serveraddress = RegistryLogin.registry(ofServer: server)
-        let login = try await newer { try await post(["registries"], [], body, as: Docker.RegistryLogin.self) }
+        let login = try await post(["registries"], [], body, as: Docker.RegistryLogin.self)
         output.line("Login Succeeded; all nodes pull from \(login.Registry) as \(login.Username)")
     }
 
     package func logOut(of registry: String) async throws {
-        _ = try await newer { try await send("DELETE", ["registries", registry]) }
+        try await send("DELETE", ["registries", registry])
     }
 }

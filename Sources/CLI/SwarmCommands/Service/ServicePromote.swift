@@ -22,7 +22,7 @@ struct ServicePromote: EngineCommand {
         let interruption = await CommandInterruption { notes.text }
         defer { interruption.end() }
         notes.reach(.sent)
-        _ = try await engine.newer { try await engine.send("POST", ["services", current.ID, "promote"]) }
+        try await engine.send("POST", ["services", current.ID, "promote"])
         notes.reach(.made(progress: nil))
         try await ServiceWait(engine: engine, options: wait, requested: RequestedSpec(current), notes: notes)
             .run(current, named: service)

@@ -72,9 +72,7 @@ struct ServiceRun: EngineCommand {
         request.Entrypoint = entrypoint.map { [$0] }
         request.Env = try EnvironmentOption.values(env, files: [], Surroundings.current)
         let id = try await engine.service(orKey: service, for: .execute).service.ID
-        let job = try await engine.newer {
-            try await engine.post(["services", id, "run"], [], request, as: Docker.Created.self)
-        }
+        let job = try await engine.post(["services", id, "run"], [], request, as: Docker.Created.self)
         for warning in job.Warnings ?? [] { Console.error("WARNING: \(warning)") }
         let session = CommandSession(
             engine: engine, job: job.ID, hasTerminal: tty, hasInput: interactive, timeout: try wait.limit(),

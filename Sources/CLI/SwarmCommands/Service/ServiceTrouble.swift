@@ -8,7 +8,7 @@ enum ServiceTrouble {
     /// Returns the notes by service ID. If the tasks cannot be fetched, the notes have only the update's state.
     static func notes(on services: [Docker.Service], _ engine: EngineClient) async -> [String: String] {
         let troubled = services.filter { update(of: $0) != nil || lacksTasks($0) }
-        let chosen = explained(among: troubled.filter { $0.JobStatus == nil }, limit: CommandLimits.explainedServices)
+        let chosen = explained(among: troubled.filter { $0.JobStatus == nil })
         let progress = (try? await progress(of: chosen, engine)) ?? [:]
         var notes: [String: String] = [:]
         for service in troubled { notes[service.ID] = note(on: service, progress[service.ID]) }
@@ -16,10 +16,10 @@ enum ServiceTrouble {
     }
 
     /// The first services whose tasks fit into ``CommandLimits/explainedTasks`` together.
-    static func explained(among services: [Docker.Service], limit: Int) -> [Docker.Service] {
+    private static func explained(among services: [Docker.Service]) -> [Docker.Service] {
         var room = CommandLimits.explainedTasks
         var chosen: [Docker.Service] = []
-        for service in services where chosen.count < limit && service.expectedTasks <= room {
+        for service in services where chosen.count < CommandLimits.explainedServices && service.expectedTasks <= room {
             room -= service.expectedTasks
             chosen.append(service)
         }

@@ -55,10 +55,13 @@ package struct StackAllow: EngineCommand {
 
     package func run(_ engine: EngineClient) async throws {
         let (path, given) = (["stacks", stack, "policy"], try options.allowances().byKind)
-        let view: PolicyView = try await engine.newer {
-            if removeAll { return try DockerJSON.decode(PolicyView.self, from: try await engine.send("DELETE", path)) }
-            if given.isEmpty, !asItRuns { return try await engine.get(path) }
-            return try await engine.post(
+        let view: PolicyView
+        if removeAll {
+            view = try DockerJSON.decode(PolicyView.self, from: try await engine.send("DELETE", path))
+        } else if given.isEmpty, !asItRuns {
+            view = try await engine.get(path)
+        } else {
+            view = try await engine.post(
                 path, [], remove ? PolicyChange(Remove: given) : PolicyChange(Add: given, AsItRuns: asItRuns))
         }
         var warnings = Self.warnings(of: view)
@@ -77,9 +80,8 @@ package struct StackAllow: EngineCommand {
     ) async throws {
         let given =
             try hosts.map { try Allowance(.host, parsing: $0) } + ports.map { try Allowance(.port, parsing: $0) }
-        let view: PolicyView = try await engine.newer {
-            try await engine.post(["stacks", name, "policy"], [], PolicyChange(Add: given.byKind, AsItRuns: asItRuns))
-        }
+        let view: PolicyView = try await engine.post(
+            ["stacks", name, "policy"], [], PolicyChange(Add: given.byKind, AsItRuns: asItRuns))
         for allowance in [Allowance](known: view.Added ?? [:]) { engine.output.line("Allowed \(allowance)") }
         for warning in warnings(of: view) { engine.output.warning(warning) }
     }

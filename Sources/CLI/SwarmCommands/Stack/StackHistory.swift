@@ -67,7 +67,7 @@ struct StackHistory: EngineCommand {
             return
         }
         try await RevisionListing.print(
-            try await engine.newer { try await engine.get(["stacks", name, "revisions"]) }, engine, output)
+            try await engine.get(["stacks", name, "revisions"]), engine, output)
     }
 }
 
@@ -88,7 +88,7 @@ struct ServiceHistory: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let revisions: [AccessJSON.Revision] = try await engine.reading(service: service) { name in
-            try await engine.newer { try await engine.get(["services", name, "revisions"]) }
+            try await engine.get(["services", name, "revisions"])
         }
         try await RevisionListing.print(revisions, engine, output)
     }

@@ -23,15 +23,8 @@ struct StackLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
-        do {
-            try await engine.newer {
-                try await options.show(
-                    ["swarm", "logs"], [("stack", name), ("kept", builds ? "builds" : "tasks")], isTerminal: false,
-                    engine)
-            }
-        } catch var failure as CommandFailure where failure.httpStatus == 404 {
-            failure.message += "\n`swarmctl service logs` shows the logs of one service"
-            throw failure
-        }
+        try await options.show(
+            ["swarm", "logs"], [("stack", name), ("kept", builds ? "builds" : "tasks")], isTerminal: false,
+            engine)
     }
 }

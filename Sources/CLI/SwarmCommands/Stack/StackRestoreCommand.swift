@@ -113,16 +113,14 @@ struct StackRestoreCommand: WaitingCommand {
 
 extension EngineClient {
     fileprivate func restores(ofStack name: String) async throws -> [Docker.StackRestoreReport] {
-        try await newer { try await get(["stacks", name, "restore"]) }
+        try await get(["stacks", name, "restore"])
     }
 
     package func restore(stack name: String, _ query: [(String, String)], isDryRun: Bool) async throws
         -> Docker.StackRestoreReport
     {
         do {
-            return try await newer {
-                try await post(["stacks", name, "restore"], query + (isDryRun ? [("dry-run", "1")] : []))
-            }
+            return try await post(["stacks", name, "restore"], query + (isDryRun ? [("dry-run", "1")] : []))
         } catch var failure as CommandFailure {
             failure.message = BackupAnswer.withLocalTimes(failure.message)
             throw failure

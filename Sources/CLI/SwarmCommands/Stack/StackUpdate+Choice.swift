@@ -18,9 +18,8 @@ extension StackUpdate {
         let check = try await withNotice("Waiting for the registries") {
             try await engine.imageCheck(ofStack: stack, asks: true)
         }
-        guard check.Saved != nil else {
-            throw CommandFailure("the manager is too old to choose the services to update: name them, or upgrade it")
-        }
+        // Without `Saved`, the findings do not say which services must be left out.
+        guard check.Saved != nil else { throw engine.lacks("which services to update") }
         for row in check.Services {
             guard let reason = row.LeftOutBecause else { continue }
             Console.row("Skipping \(row.Name): \(reason)" + (row.CanUpdate ? ". To take its newer image, name it" : ""))

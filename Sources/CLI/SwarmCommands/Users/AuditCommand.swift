@@ -66,6 +66,6 @@ package enum AuditListing {
 
 extension EngineClient {
     package func auditLog(_ query: [(String, String)]) async throws -> AccessJSON.AuditLog {
-        try await newer { try await get(["audit"], query) }
+        try await get(["audit"], query)
     }
 }

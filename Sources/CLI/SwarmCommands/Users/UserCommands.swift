@@ -82,7 +82,9 @@ extension EngineClient {
         -> AccessJSON.UserAnswer
     {
         guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
-        return try await post(["users", name, verb], [], change)
+        let answer: AccessJSON.UserAnswer = try await post(["users", name, verb], [], change)
+        if change.LinkForSeconds != nil, answer.LinkSecret == nil { throw lacks("links to choose a password") }
+        return answer
     }
 }
 

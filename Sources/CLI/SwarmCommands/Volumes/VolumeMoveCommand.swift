@@ -33,9 +33,7 @@ struct VolumeMoveCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         guard let node else {
-            _ = try await engine.newer {
-                try await engine.send("POST", ["swarm", "volumes", "cancel"], [("volume", volume)])
-            }
+            try await engine.send("POST", ["swarm", "volumes", "cancel"], [("volume", volume)])
             return Console.line(volume)
         }
         let target = try await engine.nodeName(node)
@@ -43,7 +41,7 @@ struct VolumeMoveCommand: EngineCommand {
         if let bwlimit { query.append(("bwlimit", String(try FlagValue.bytes(bwlimit)))) }
         if force { query.append(("force", "true")) }
         func post(_ query: [(String, String)]) async throws -> MoveWatch {
-            MoveWatch(try await engine.newer { try await engine.post(["swarm", "volumes", "move"], query) })
+            MoveWatch(try await engine.post(["swarm", "volumes", "move"], query))
         }
         let trial = try await post(query + [("dry-run", "true")])
         if trial.move.Phase == .finished, trial.move.SourceID == trial.move.TargetID {

@@ -21,9 +21,7 @@ struct VolumeReleaseCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let id = try await engine.service(orKey: service, for: .change).service.ID
-        _ = try await engine.newer {
-            try await engine.send("DELETE", ["swarm", "volumes", "folders"], [("service", id), ("node", node)])
-        }
+        try await engine.send("DELETE", ["swarm", "volumes", "folders"], [("service", id), ("node", node)])
         if !wait.quiet { Console.line("\(service) continues without its folders on \(node)") }
         if !wait.detach { try await ServiceWait(engine: engine, options: wait).run(id) }
     }

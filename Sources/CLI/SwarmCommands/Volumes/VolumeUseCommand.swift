@@ -78,7 +78,7 @@ struct VolumeUseCommand: EngineCommand {
 
     private func list(_ name: String, _ slot: UInt64?, _ engine: EngineClient) async throws {
         let id = try await engine.service(orKey: name).service.ID
-        let all = try await engine.newer { try await engine.reportedSlotVolumes(of: [id], measures: true) }
+        let all = try await engine.slotVolumes(of: [id], measures: true)
         let wanted = all.filter { found in
             (slot ?? found.Slot) == found.Slot
                 && (mount ?? found.Target).split(separator: "/") == found.Target.split(separator: "/")

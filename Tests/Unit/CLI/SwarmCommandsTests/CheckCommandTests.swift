@@ -17,17 +17,6 @@ import Testing
         #expect(host.settings["kernel.pid_max"] != nil)
     }
 
-    @Test func securityCheckNamesAKernelWithoutUserNamespaces() {
-        var facts = SecurityFacts(cluster: Docker.SwarmSpec(), services: [], users: [], advice: [])
-        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
-        spec.task.container.userNamespace = .preferred
-        for minor in [15, 19] {
-            facts.kernel = KernelVersion(5, minor)
-            let isNamed = facts.containment(of: [spec]).contains { $0.message.hasPrefix("on this manager") }
-            #expect(isNamed == (minor == 15))
-        }
-    }
-
     @Test func findingsArePrintedAsTextTemplateOrJSON() throws {
         var host = HostReadings()
         host.interfaces = [.init(name: "eth0", addresses: [])]

@@ -61,16 +61,4 @@ import Testing
         #expect(try updated(changed, "--security-opt", "seccomp=builtin").ContainerSpec?.Privileges?.Seccomp == nil)
         #expect(try updated(changed, "--replicas", "2") == changed)
     }
-
-    /// The API keeps omitted settings for the sake of Docker's clients, so a stack must clear them explicitly.
-    @Test func hostSettingsDroppedFromAStackAreClearedExplicitly() throws {
-        var (old, new) = (Docker.ServiceSpec(Name: "web"), Docker.ServiceSpec(Name: "web"))
-        old.TaskTemplate = try created("--privileged", "--memory-swappiness", "7")
-        old.TaskTemplate?.ContainerSpec?.PreStop = [Docker.Hook(Command: ["a"])]
-        new.TaskTemplate = try created()
-        let sent = new.clearingOmittedHostSettings(of: old).TaskTemplate?.ContainerSpec
-        #expect(sent?.HostConfig == Docker.HostConfig() && sent?.PreStop == [] && sent?.PostStart == nil)
-        #expect(new.clearingOmittedHostSettings(of: old).TaskTemplate?.Resources?.MemorySwappiness == -1)
-        #expect(new.clearingOmittedHostSettings(of: new) == new)
-    }
 }

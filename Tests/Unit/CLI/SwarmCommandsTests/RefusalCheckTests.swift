@@ -28,14 +28,26 @@ import Testing
         }
     }
 
-    @Test func onlyAMissingRouteIsSkipped() async throws {
+    @Test func anUnknownRouteIsToldFromAMissingObject() async throws {
         try await FakeEngine.serve { engine in
             let client = try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
             for (path, isUnknown) in [(["services", "none-such"], true), (["services", "web", "promote"], false)] {
                 let failure = await #expect(throws: CommandFailure.self) { _ = try await client.send("POST", path) }
                 #expect(failure?.httpStatus == 404 && failure?.isUnknownRoute == isUnknown)
+                #expect(failure?.isMissing == !isUnknown)
+                #expect(failure?.message.contains("does not know POST /services/none-such. ") == isUnknown)
             }
         }
+    }
+
+    @Test(arguments: [403, 404]) func aProxysRefusalIsNeitherAMissingObjectNorALackOfRights(status: Int) throws {
+        let client = try EngineClient(host: "unix:///proxy.sock", environment: [:])
+        let refusal = CommandFailure.refusal(status, Array("<html>".utf8))
+        let failure = client.explained(refusal, of: "GET", ["stacks", "origins"])
+        #expect(failure.message.hasPrefix("a proxy at unix:///proxy.sock does not pass GET /stacks/origins"))
+        #expect(!failure.isMissing && !failure.isForbidden)
+        let ofHead = client.explained(CommandFailure.refusal(status, []), of: "HEAD", ["containers", "a", "archive"])
+        #expect(ofHead.isMissing == (status == 404) && ofHead.isForbidden == (status == 403))
     }
 
     @Test func servicesThatExceedARequestAreAllChecked() async throws {

@@ -132,12 +132,6 @@ import Testing
         #expect(row == ["ID": "cpgd0jw4k639 *", "StatusText": "Ready (disk 90% full)"])
     }
 
-    /// A manager refuses with 400 for a node of 0.1.0, and one of 0.1.0 has no such route.
-    @Test func anOlderNodeDoesNotCountAsSilent() {
-        let failures = [400, 404, 503].map { CommandFailure.refusal($0, []) } + [CommandFailure("", status: .timedOut)]
-        #expect(failures.map { NodeDisks.isUnsupported($0) } == [true, true, false, false])
-    }
-
     @Test(.timeLimit(.minutes(5))) func onlyTheDefaultTableOnATerminalHasShortIDs() async throws {
         try await FakeEngine.serve { engine in
             let listed = try await CommandLineTool.swarmctl("node", "ls", "-q", on: engine)

@@ -149,11 +149,4 @@ import Testing
             #expect(saved.stdout.hasPrefix("+ repository /mnt/backup: added first"), "\(saved)")
         }
     }
-
-    @Test func theDashboardListsTheProblemsOfVolumes() throws {
-        var volume = Docker.ClusterVolume(Name: "data", NodeID: "id2", Node: "n2")
-        volume.Problems = ["its backup fails: no route"]
-        let overview = try DashboardOverview(ClusterSurvey(volumes: [volume]))
-        #expect(overview.troubles.map { [$0.name] + $0.reasons } == [["n2/data", "its backup fails: no route"]])
-    }
 }

@@ -105,12 +105,7 @@ struct TokenCommand: EngineCommand {
 
     private static func tokens(_ engine: EngineClient, validity: String?) async throws -> Docker.JoinTokens? {
         guard let validity else { return try await engine.get(["swarm"], as: Docker.Swarm.self).JoinTokens }
-        do {
-            return try await engine.get(["swarm", "tokens"], [("expires", validity)], as: Docker.JoinTokens.self)
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            throw CommandFailure(
-                "this daemon has no tokens that expire: upgrade it to 0.5.0 or later, or use --expires never")
-        }
+        return try await engine.get(["swarm", "tokens"], [("expires", validity)], as: Docker.JoinTokens.self)
     }
 }
 

@@ -3,40 +3,27 @@ import LinuxSystem
 import StackClient
 package import SwarmClient
 
-/// One look at the whole cluster: the dashboard's overview, and that of `status` with an older daemon.
+/// One look at the whole cluster, for the dashboard's overview.
 package struct ClusterSurvey: Sendable {
     package var nodes: [Docker.Node] = []
     package var services: [Docker.Service] = []
     /// The number of completed tasks by service ID.
     package var ended: [String: Int] = [:]
-    /// The tasks of services that are in trouble, by service ID.
-    var inside: [String: TasksOfService] = [:]
     package var usage = ClusterUsage()
-    var volumes: [Docker.ClusterVolume] = []
-    /// Nil for an older daemon, whose troubles are derived from ``inside`` and ``volumes``.
-    var problems: [Docker.ClusterProblem]?
+    var problems: [Docker.ClusterProblem] = []
     /// Without the dismissed.
     package var advice: [Docker.ClusterAdvice] = []
     package var stacksInMaintenance: [String] = []
 
     /// Failures first.
     package var troubles: [ClusterTrouble] {
-        let byName = { (a: ClusterTrouble, b: ClusterTrouble) in a.name < b.name }
-        var found: [ClusterTrouble]
-        if let problems {
-            found = problems.map { ClusterTrouble($0) }
-            found += nodes.compactMap { node -> ClusterTrouble? in
-                if node.Status.Conditions?.contains(where: \.isOfRoom) == true { return nil }
-                guard let disk = usage.disk(of: node.ID), let reason = NodeDisks.trouble(of: disk) else { return nil }
-                return ClusterTrouble(
-                    kind: .node, id: node.ID, name: node.Description?.Hostname ?? node.ID, reasons: [reason])
-            }.sorted(by: byName)
-        } else {
-            found = nodes.compactMap { ClusterTrouble($0, state: row(of: $0)["StatusText"] ?? "") }.sorted(by: byName)
-            found += services.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
-                .compactMap { ClusterTrouble($0, inside[$0.ID]) }.sorted(by: byName)
-            found += volumes.filter { !$0.Problems.isEmpty }.map { ClusterTrouble($0) }
+        let fullDisks: [ClusterTrouble] = nodes.compactMap { node in
+            if node.Status.Conditions?.contains(where: \.isOfRoom) == true { return nil }
+            guard let disk = usage.disk(of: node.ID), let reason = NodeDisks.trouble(of: disk) else { return nil }
+            return ClusterTrouble(
+                kind: .node, id: node.ID, name: node.Description?.Hostname ?? node.ID, reasons: [reason])
         }
+        let found: [ClusterTrouble] = problems.map { ClusterTrouble($0) } + fullDisks.sorted { $0.name < $1.name }
         return found.filter(\.isFailure) + found.filter { !$0.isFailure }
     }
 
@@ -66,16 +53,10 @@ extension ClusterSurvey {
         let services = try await listed
         let ended = try await engine.endedTasks(of: services)
         let status = try await engine.problems()
-        let problems = status?.Problems
-        let troubled = services.filter { problems == nil && $0.needsAttention(ended: ended[$0.ID] ?? 0) }
-            .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }
-        let explained = ServiceTrouble.explained(among: troubled, limit: CommandLimits.troubledServices)
-        let inside = try await engine.tasks(ofServices: explained.map(\.ID))
-        let volumes = problems == nil ? try await engine.troubledVolumes() : []
         self.init(
-            nodes: nodes, services: services, ended: ended, inside: inside, usage: usage, volumes: volumes,
-            problems: problems, advice: (status?.Advice ?? []).filter { !$0.Dismissed })
-        stacksInMaintenance = (status?.Maintenance ?? []).map(\.Stack)
+            nodes: nodes, services: services, ended: ended, usage: usage, problems: status.Problems,
+            advice: (status.Advice ?? []).filter { !$0.Dismissed })
+        stacksInMaintenance = (status.Maintenance ?? []).map(\.Stack)
     }
 }
 
@@ -97,15 +78,6 @@ extension EngineClient {
         let current = try await upToDateTasks(filters)
         let byService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
         return Dictionary(ids.map { ($0, .init(tasks: byService[$0] ?? [], current: current)) }) { first, _ in first
-        }
-    }
-
-    fileprivate func troubledVolumes() async throws -> [Docker.ClusterVolume] {
-        do {
-            return try await clusterVolumes(.stored, try EngineClient.filters([("problems", "true")])).Volumes
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            // An older daemon has neither backups nor copies.
-            return []
         }
     }
 
@@ -132,6 +104,4 @@ extension Docker.Service {
     ///
     /// - Parameter ended: the number of its completed tasks.
     package func lacksTasks(ended: Int) -> Bool { JobStatus == nil ? missingTasks > ended : isPaused }
-
-    fileprivate func needsAttention(ended: Int) -> Bool { isPaused || lacksTasks(ended: ended) }
 }

@@ -64,13 +64,8 @@ struct LogsCommand: EngineCommand {
         if let until { request.parameters.append(("until", try ServiceLogs.time(until, now: now))) }
         let response = try await engine.logs(request)
         do {
-            guard let body = response.body else {
-                return try await response.read { frames in
-                    for frame in frames { Console.write(bytes: frame.bytes, toError: frame.stream != 1) }
-                }
-            }
             var output = ProgramOutput(hasFrames: !request.isTerminal)
-            for try await piece in body { try await output.write(piece) }
+            for try await piece in response.body { try await output.write(piece) }
             if output.hasDaemonError { throw LogResponse.incomplete }
         } catch let failure as CommandFailure {
             throw failure

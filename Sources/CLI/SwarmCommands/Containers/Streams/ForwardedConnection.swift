@@ -6,8 +6,6 @@ import SwarmClient
 import Synchronization
 
 /// Copies one connection of a forwarded port. Each direction ends by itself, and a loss resets the local client.
-///
-/// Daemons older than 0.6.0 send no frames, so a loss there looks like the end of the output.
 final class ForwardedConnection: Sendable {
     private let client: any Channel
     private let hasSentAll = Atomic(false)
@@ -19,16 +17,11 @@ final class ForwardedConnection: Sendable {
         _ received: NIOAsyncChannelInboundStream<ByteBuffer>, _ sender: NIOAsyncChannelOutboundWriter<ByteBuffer>,
         _ connection: inout EngineConnection
     ) async throws {
-        let (daemon, hasFrames) = (connection.sender, connection.hasFrames)
+        let daemon: EngineConnection.Sender = connection.sender
         await resetOnClose(true)
         try await withThrowingTaskGroup(of: Void.self) { group in
             defer { group.cancelAll() }
-            group.addTask { try await self.send(received, to: daemon, hasFrames: hasFrames) }
-            guard hasFrames else {
-                while let bytes = try await connection.next() { try await sender.write(bytes) }
-                try await endOutput(sender)
-                return await awaitReader()
-            }
+            group.addTask { try await self.send(received, to: daemon) }
             if try await receiveFrames(&connection, sender) { return }
             // A reset by the client needs no message.
             guard client.isActive || hasSentAll.load(ordering: .sequentiallyConsistent) else { return }
@@ -41,13 +34,13 @@ final class ForwardedConnection: Sendable {
     }
 
     private func send(
-        _ received: NIOAsyncChannelInboundStream<ByteBuffer>, to daemon: EngineConnection.Sender, hasFrames: Bool
+        _ received: NIOAsyncChannelInboundStream<ByteBuffer>, to daemon: EngineConnection.Sender
     ) async throws {
         var (isLost, isReset) = (false, false)
         do {
             // Reading goes on after a loss, because the client may read its answer only once it has written everything.
             for try await bytes in received where !isLost {
-                do { try await daemon.send(hasFrames ? ForwardedConnection.frame(bytes) : bytes) } catch {
+                do { try await daemon.send(ForwardedConnection.frame(bytes)) } catch {
                     isLost = true
                 }
             }
@@ -55,7 +48,7 @@ final class ForwardedConnection: Sendable {
             isReset = !client.isActive && !hasReceivedAll.load(ordering: .sequentiallyConsistent)
         } catch { isReset = true }
         guard !isLost, !Task.isCancelled else { return }
-        guard hasFrames, !isReset else { return try await daemon.finish() }
+        guard !isReset else { return try await daemon.finish() }
         hasSentAll.store(true, ordering: .sequentiallyConsistent)
         try await daemon.send(ForwardedConnection.frame(ByteBuffer()))
     }

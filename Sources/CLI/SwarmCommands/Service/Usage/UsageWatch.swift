@@ -118,7 +118,6 @@ extension EngineClient {
     ) async -> Result<[Docker.ContainerStats], CommandFailure> {
         do {
             let filters = try EngineClient.filters(services.map { ("service", $0) })
-            // Older nodes ignore this parameter and report only their tasks.
             let machine = services.isEmpty ? [("machine", "1")] : []
             let answer = try await answer(
                 "GET", ["nodes", node, "stats"], query + machine + filters, within: CommandLimits.nodeAnswerSeconds)

@@ -89,11 +89,7 @@ final class Keyring: Sendable {
             if let stack {
                 let request = UnwrapRequest(
                     WrappedKeys: Dictionary(recipients.map { ($0.name, $0.wrappedKey) }) { first, _ in first })
-                do {
-                    answer = try await engine.post(["stacks", stack, "key", "unwrap"], [], request)
-                } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
-                    // An older daemon has no keys, and a proxy may keep them out of reach.
-                }
+                answer = try await engine.post(["stacks", stack, "key", "unwrap"], [], request)
             }
             state.withLock { [answer] in $0.answers[recipients] = answer }
         }

@@ -21,10 +21,8 @@ struct StackKey: EngineCommand {
     @Argument(help: "Name of the stack, which need not exist yet", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
-        let key = try await engine.newer {
-            try await engine.post(
-                ["stacks", name, "key"], previews ? [("previews", "1")] : [], as: PublicStackKey.self)
-        }
+        let key = try await engine.post(
+            ["stacks", name, "key"], previews ? [("previews", "1")] : [], as: PublicStackKey.self)
         Console.line(key.Recipient)
     }
 }

@@ -27,7 +27,7 @@ struct StackRetry: WaitingCommand {
             throw CommandFailure("stack \(name) has no deployment on record")
         }
         let path = ["stacks", name, "deployments"]
-        var view: DeploymentView = try await engine.newer { try await engine.post(path + [former.ID, "retry"]) }
+        var view: DeploymentView = try await engine.post(path + [former.ID, "retry"])
         if !quiet { Console.line("Retrying deployment \(former.ID) of stack \(name) as \(view.ID)") }
         if detach { return }
         var count = 0

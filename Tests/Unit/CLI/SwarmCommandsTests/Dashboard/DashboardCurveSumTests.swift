@@ -38,19 +38,9 @@ import Testing
         #expect(curves.gaps == ["figures of n3, n4 are missing: its clock differs from that of the other nodes"])
     }
 
-    @Test func `Older versions are gaps in a whole span of nulls`() throws {
-        func refusal(_ node: String, _ status: Int, _ message: String) -> DashboardCurves.Answer {
-            var failure = CommandFailure(message)
-            failure.httpStatus = status
-            return DashboardCurves.Answer(node: node, curves: .failure(failure))
-        }
-        let curves = sum(refusal("n1", 404, "page not found"), refusal("n2", 403, "no"), refusal("n3", 404, "unknown"))
-        #expect(
-            curves.gaps == [
-                "figures of n2 are missing: its swarmd is too old to keep curves: upgrade it",
-                "figures of n1 are missing: the manager's swarmd is too old to ask for curves: upgrade it",
-                "figures of n3 are missing: unknown",
-            ])
+    @Test func `Refusals are gaps in a whole span of nulls`() throws {
+        let curves = sum(DashboardCurves.Answer(node: "n3", curves: .failure(CommandFailure("unknown"))))
+        #expect(curves.gaps == ["figures of n3 are missing: unknown"])
         let nulls = "[" + [String](repeating: "null", count: 240).joined(separator: ",") + "]"
         let text = try DockerJSON.text(curves)
         for name in ["cpu", "memory", "received", "sent", "read", "written"] {

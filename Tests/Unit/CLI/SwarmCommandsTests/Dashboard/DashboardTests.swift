@@ -215,24 +215,6 @@ import Testing
         }
     }
 
-    @Test func `Trouble begins with the end of the last task that served`() throws {
-        func failed(_ created: String, _ ended: String) throws -> Docker.Task {
-            let json = """
-                {"ID": "t", "Version": {"Index": 1}, "CreatedAt": "2026-01-01T\(created)Z", "UpdatedAt": "",
-                 "Spec": {"RestartPolicy": {"Delay": 120000000000}}, "DesiredState": "shutdown",
-                 "Status": {"State": "failed", "Timestamp": "2026-01-01T\(ended)Z"}}
-                """
-            return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
-        }
-        let brief = [try failed("12:02:01", "12:04:02"), try failed("12:00:00", "12:02:01")]
-        let served = [try failed("08:00:00", "12:00:00"), try failed("07:59:59", "08:00:00")]
-        #expect(ClusterTrouble.beginning(of: brief + served) == "2026-01-01T12:00:00Z")
-        #expect(ClusterTrouble.beginning(of: [brief[0]]) == "2026-01-01T12:02:01Z")
-        var lost = brief[1]
-        (lost.Status.State, lost.UpdatedAt) = ("running", "2026-01-01T15:00:00Z")
-        #expect(ClusterTrouble.beginning(of: [lost] + served) == lost.UpdatedAt)
-    }
-
     @Test func `The picture has each task, and a drain names those that stop`() async throws {
         try await FakeEngine.serve { engine in
             _ = try await CommandLineTool.swarmctl(

@@ -4,8 +4,8 @@ import Testing
 @testable import Dashboard
 @testable import SwarmCommands
 
-/// What the dashboard says of a service's trouble, and of the cost of its update.
-@Suite struct DashboardTroubleTests {
+/// What the dashboard says of the cost of a service's update.
+@Suite struct DashboardPaceTests {
     /// Three replicas, of which one runs.
     private func service(spec: String = "", _ state: String = "") throws -> Docker.Service {
         let json = """
@@ -18,26 +18,6 @@ import Testing
 
     private static let canary = #""Labels":{"swarm.canary":"10%","swarm.canary.promote-after":"manual"},"#
     private static let testing = #""UpdateStatus":{"State":"updating","Canary":true},"#
-
-    @Test func `A canary that awaits its promotion does not hide failing replicas`() throws {
-        let tasks = try [
-            #""ID":"c","Slot":1,"Canary":true,"Status":{"State":"running"}"#,
-            #""ID":"b","Slot":2,"Status":{"State":"pending","Err":"no suitable node"}"#,
-        ].map { fields in
-            let json = """
-                {\(fields),"Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Spec":{},"DesiredState":"running"}
-                """
-            return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
-        }
-        let trouble = ClusterTrouble(
-            try service(spec: Self.canary, Self.testing), TasksOfService(tasks: tasks, current: ["c"]))
-        #expect(trouble?.reasons == ["web.2: no suitable node"])
-    }
-
-    @Test func `Without its tasks, a short service is a failure unless it is being updated`() throws {
-        #expect(ClusterTrouble(try service(), nil)?.isFailure == true)
-        #expect(ClusterTrouble(try service(#""UpdateStatus":{"State":"updating"},"#), nil)?.isFailure == false)
-    }
 
     @Test func `The cost of an update names a canary, the limits of start-first, and a job's run`() throws {
         let usual = "It stops 1 at a time, while the others serve."
