@@ -188,7 +188,7 @@ package struct ClusterSetup {
             guard outcome.errors.isEmpty else {
                 machines[index].findings.append(
                     MachineFinding(
-                        severity: .warning, message: "its ports were not tested: its swarmctl is too old for that",
+                        severity: .warning, message: "its ports were not tested: \(outcome.lastWords)",
                         remedy: "Other nodes must reach \(network.nodePort)/tcp and \(network.dataPort)/udp"))
                 continue
             }

@@ -92,15 +92,15 @@ struct NodeAdd: EngineCommand {
             let shell = try? await BlockingIO.run { () -> MachineShell? in
                 let shell = try MachineShell(destination)
                 try shell.prepare(MachineScripts.environment)
-                return try shell.outcome(of: "swarmctl system probe --help | grep -q -- --listen").status == 0
+                return try shell.outcome(of: "command -v swarmctl").status == 0
                     ? shell : nil
             }
             if let shell { shells.append(shell) }
         }
         if shells.isEmpty {
             Console.error(
-                "WARNING: the new machines' ports are not tested from the cluster: that needs an SSH login on a manager "
-                    + "with this version of swarmctl")
+                "WARNING: the new machines' ports are not tested from the cluster: that needs an SSH login on a manager"
+            )
         }
         return shells
     }
