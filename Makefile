@@ -229,12 +229,8 @@ test-all: test-deps ## Run all tests, or only STEPS, or as many as fit in MINUTE
 	@Tests/harness/runners/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
 .PHONY: old-releases
-old-releases: ## Build earlier releases, or VERSIONS, to test upgrades.
+old-releases: ## Build the last release to test upgrades, or VERSIONS for their fixtures.
 	@Tests/harness/runners/old-releases.py $(VERSIONS)
-
-.PHONY: test-promise
-test-promise: test-deps build ## Run all or some SCENARIOS also on the last release, or on BASELINE; fail where only it passes.
-	@Tests/scenarios/run.py $(RELEASE) --promise --lanes=3 $(SCENARIOS)
 
 .PHONY: test-matrix
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.

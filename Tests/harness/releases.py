@@ -5,11 +5,9 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from .case import slow
 from .lab import ROOT
 
 BUILT = ROOT / ".build/release-archives"
@@ -31,6 +29,7 @@ LISTED = [
     for line in (ROOT / "Tests/releases.txt").read_text().splitlines()
     if (words := line.partition("#")[0].split())
 ]
+LAST = LISTED[-1]
 
 
 def archives() -> dict[str, Path]:
@@ -60,23 +59,23 @@ def unpack(commit: str) -> Path:
     return folder
 
 
-def version(commit: str) -> list[int]:
-    return [int(number) for release in LISTED if release.commit == commit for number in release.version.split(".")]
+def programs(version: str = LAST.version) -> Path:
+    """The folder of the last release's programs. Skips the test, or from `setUpClass` its class, if they are not built.
 
-
-def programs(version: str) -> Path:
-    """The folder of a release's programs. Skips the test, or from `setUpClass` its class, if they are not built."""
-    commit = {release.version: release.commit for release in LISTED}[version]
-    if commit not in archives():
-        raise unittest.SkipTest(f"it needs `make old-releases VERSIONS={version}`")
-    return unpack(commit)
+    A test of one release's behaviour names that version, and so fails once a later release is listed.
+    """
+    if version != LAST.version:
+        raise ValueError(f"tests run no release but the last, {LAST.version}: use the fixture of {version}")
+    if LAST.commit not in archives():
+        raise unittest.SkipTest("it needs `make old-releases`")
+    return unpack(LAST.commit)
 
 
 def find(name: str) -> Path | None:
     """Takes a release's version, commit or archive, or a folder of programs. The default is the last release."""
     known = archives()
     if not name:
-        return unpack(max(sorted(known), key=version)) if known else None
+        return unpack(LAST.commit) if LAST.commit in known else None
     name = next((release.commit for release in LISTED if release.version == name), name)
     for commit, archive in known.items():
         if name in (commit, f"{commit}.tar.xz") or Path(name).resolve() == archive.resolve():
@@ -87,21 +86,3 @@ def find(name: str) -> Path | None:
             f"nor a folder with {', '.join(missing)}"
         )
     return Path(name).absolute()
-
-
-def each(since: str = "0", older_are_slow: bool = False) -> Callable[[type], None]:
-    """Replaces a class by a subclass for each release, such as `Name_0_7_0` with the `version` "0.7.0".
-
-    An optional release has one only if it is built. With `older_are_slow`, only the last one runs for each change.
-    """
-
-    def replace(template: type) -> None:
-        for release in LISTED:
-            is_meant = version(release.commit) >= [int(number) for number in since.split(".")]
-            if is_meant and (not release.is_optional or release.commit in archives()):
-                name = f"{template.__name__}_{release.version.replace('.', '_')}"
-                case = type(name, (template,), {"version": release.version, "__module__": template.__module__})
-                is_slow = older_are_slow and release != LISTED[-1]
-                setattr(sys.modules[template.__module__], name, slow(case) if is_slow else case)
-
-    return replace

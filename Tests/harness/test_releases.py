@@ -26,7 +26,7 @@ class ReleasesTests(unittest.TestCase):
             self.git("add", "Makefile")
             self.git("-c", "user.name=t", "-c", "user.email=t@t.test", "commit", "--no-gpg-sign", "-m", "Change")
         self.commit = self.git("rev-parse", "--short", "HEAD~")
-        (self.project / "Tests/releases.txt").write_text(f"0.1.0 {self.commit}\n0.2.0 0123abcd optional\n")
+        (self.project / "Tests/releases.txt").write_text(f"0.1.0 0123abcd\n0.2.0 {self.commit}\n")
 
     def git(self, *words: str) -> str:
         return subprocess.check_output(["git", "-C", self.project, *words], text=True).strip()
@@ -41,9 +41,9 @@ class ReleasesTests(unittest.TestCase):
         (self.project / "broken").touch()
         self.build(status=1)
         (self.project / "broken").unlink()
-        self.assertRegex(self.build("--missing"), r"\Askipped: .* VERSIONS=0.1.0\n\Z")
+        self.assertRegex(self.build("--missing"), r"\Askipped: .* 0.2.0: make old-releases\n\Z")
         self.assertIn("compiling", self.build())
-        with tarfile.open(self.build("0.1.0").removeprefix("0.1.0: ").strip()) as archive:
+        with tarfile.open(self.build("0.2.0").removeprefix("0.2.0: ").strip()) as archive:
             self.assertEqual(archive.getnames(), ["swarmd", "swarmctl", "container-init"])
         self.assertEqual(self.build("--missing"), "")
 
@@ -51,10 +51,10 @@ class ReleasesTests(unittest.TestCase):
         cached = self.project.resolve().with_name("shared") / "released" / self.commit / "programs.tar.xz"
         cached.parent.mkdir(parents=True)
         cached.touch()
-        self.assertEqual(self.build(), f"0.1.0: {cached}\n")
+        self.assertEqual(self.build(), f"0.2.0: {cached}\n")
 
     def test_what_cannot_be_built_is_refused(self) -> None:
-        self.assertIn("git fetch --unshallow", self.build("0.2.0", status=1))
+        self.assertIn("git fetch --unshallow", self.build("0.1.0", status=1))
         self.assertIn("only 0.1.0, 0.2.0", self.build("0.3.0", status=2))
 
     def test_the_list_has_the_former_versions_of_the_changelog(self) -> None:

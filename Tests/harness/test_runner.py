@@ -34,27 +34,17 @@ class RunnerTests(unittest.TestCase):
         shutil.copytree(TESTS / "harness", self.tests / "harness")
         (self.tests / "scenarios").mkdir()
         shutil.copy(TESTS / "scenarios/run.py", self.tests / "scenarios")
-        (self.tests / "releases.txt").write_text("0.8.0 broken\n0.9.0 older\n0.10.0 last\n")
-        self.today = self.programs("1.0.0", "a")
+        self.today = self.folder / "programs"
+        self.today.mkdir()
+        (self.today / "features").write_text("a")
+        (self.today / "swarmctl").touch()
 
-    def programs(self, version: str, features: str) -> Path:
-        folder = self.folder / version
-        folder.mkdir()
-        (folder / "features").write_text(features)
-        for name in ("swarmd", "swarmctl", "container-init"):
-            (folder / name).write_text(f"#!/bin/sh\necho {version}\n")
-            (folder / name).chmod(0o755)
-        return folder
-
-    def release(self, name: str, version: str, features: str) -> None:
-        shutil.make_archive(str(self.folder / "shared/released" / name), "xztar", self.programs(version, features))
-
-    def outcomes(self, source: str, *words: str, status: int, baseline: str = "") -> dict[str, str]:
+    def outcomes(self, source: str, *words: str, status: int) -> dict[str, str]:
         (self.tests / "scenarios/test_it.py").write_text(HEAD + textwrap.dedent(source))
         xunit = self.folder / "xunit"
         xunit.write_text("<testsuite/>")
         command = [self.tests / "scenarios/run.py", self.today, "--xunit", xunit, *words]
-        done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"BASELINE": baseline})
+        done = subprocess.run(command, capture_output=True, text=True)
         self.output = done.stdout + done.stderr
         self.assertEqual(done.returncode, status, self.output)
         cases = ElementTree.parse(xunit).getroot()
@@ -117,33 +107,3 @@ class RunnerTests(unittest.TestCase):
     def test_running_nothing_is_no_success(self) -> None:
         self.outcomes(FEATURES, "test_c", status=1)
         self.outcomes(FEATURES + "import missing", "--list", status=1)
-        self.outcomes(FEATURES, "--promise", status=1, baseline="missing")
-
-    def test_promise_fails_where_only_the_release_passes(self) -> None:
-        self.release("last/programs", "0.10.0", "ab")
-        self.release("older", "0.9.0", "a")
-        self.assertEqual(self.outcomes(FEATURES, "--promise", status=1), {"a": "passed", "b": "failure"})
-        self.assertIn("only the release passes", self.output)
-        found = self.outcomes(FEATURES, "--promise", status=0, baseline="older.tar.xz")
-        self.assertEqual(found, {"a": "passed", "b": "skipped"})
-        self.assertEqual(self.outcomes(FEATURES, "--promise", status=0, baseline="0.9.0"), found)
-        (self.today / "features").write_text("ab")
-        self.assertEqual(
-            self.outcomes(FEATURES, "--promise", status=0, baseline="older"), {"a": "passed", "b": "passed"}
-        )
-
-    def test_a_mended_fault_hides_no_broken_promise(self) -> None:
-        source = """
-            class Story(Case):
-                is_spoilt = False
-                def test_a(self): Story.is_spoilt = True; self.needs("a"); Story.is_spoilt = False
-                def test_b(self): self.assertFalse(self.is_spoilt); self.needs("b")
-        """
-        found = self.outcomes(source, "--promise", status=1, baseline=str(self.programs("0.9.0", "b")))
-        self.assertEqual(found, {"a": "passed", "b": "failure"})
-
-    def test_promise_needs_a_release_that_works(self) -> None:
-        self.assertEqual(self.outcomes(FEATURES, "--promise", status=0), {"the promise": "skipped"})
-        self.assertRegex(self.output, "^skipped: .*\n0 passed")
-        self.release("broken", "0.8.0", "")
-        self.assertEqual(self.outcomes(FEATURES, "--promise", "test_a", status=1)["the release"], "failure")

@@ -1,4 +1,4 @@
-"""Labs that begin with older daemons, and their upgrade under load."""
+"""Labs that begin with the last release's daemons, and their upgrade under load."""
 
 import contextlib
 import itertools
@@ -22,12 +22,6 @@ from .testbed import Testbed
 PORT = 8040
 # Requests per second: at each node's published port, and to each of two names from each node. That is 200 in all.
 PORT_RATE, NAME_RATE = 20, 15
-# A stack that every release deploys.
-STACK = """
-services:
-  main: {image: "box:1", command: sleep 1000, init: true, stop_grace_period: 0s, networks: [own]}
-networks: {own: {}}
-"""
 # The image's httpd has a backlog of nine and drops further SYNs, which looks like packet loss on a busy machine.
 SERVER = r"""
 import asyncio
@@ -102,10 +96,10 @@ class Traffic:
 
 
 class ReleaseCase(LabCase):
-    """The daemons begin as those of a release. `self.swarmctl` is today's, and `self.start` starts the old daemon."""
+    """The daemons begin as those of the last release, which `self.start` starts too. `self.swarmctl` is today's."""
 
     checks_rest = True
-    version: str
+    version = releases.LAST.version
 
     @classmethod
     def old_programs(cls) -> Path:
@@ -117,8 +111,8 @@ class ReleaseCase(LabCase):
         cls.lab_options = program_options(cls.old)
         super().setUpClass()
 
-    def old_swarmctl(self, *words: object) -> Result:
-        return self.on("n1", self.old / "swarmctl", *words)
+    def old_swarmctl(self, *words: object, node: str = "n1", **options: Any) -> Result:
+        return self.on(node, self.old / "swarmctl", *words, **options)
 
     def start_upgraded(self, node: str) -> None:
         self.bed.control("start", *program_options(self.programs), node)
@@ -139,8 +133,6 @@ class UpgradeCase(ReleaseCase):
     """The old daemons store objects of every kind. `web` and `every` last, `changing` and `counted` are changed."""
 
     managers, workers = 3, 1
-    # Whether packets are still forwarded while a node's swarmd is down.
-    keeps_data_path = True
     maxDiff = None
 
     def setUp(self) -> None:
@@ -201,12 +193,12 @@ class UpgradeCase(ReleaseCase):
         faulty = {
             way: dict(total)
             for way, total in totals.items()
-            if total["lost"] or total["requests"] <= 100 or (total["lost_syns"] and self.keeps_data_path)
+            if total["lost"] or total["requests"] <= 100 or total["lost_syns"]
         }
         if faulty:
             self.fail(f"{faulty}\n{self.on('n1', 'swarmctl', 'network', 'check', '--all', must_succeed=False).output}")
         total = sum(totals.values(), Counter())
-        self.figures += f"{total['requests']} requests, none lost, {total['lost_syns']} SYNs repeated. "
+        self.figures += f"{total['requests']} requests, none lost. "
 
     def upgrade_all(self) -> None:
         """Upgrades node by node under load while services are changed, then restarts all daemons at once."""
@@ -238,7 +230,7 @@ class UpgradeCase(ReleaseCase):
         self.end_without_loss(traffic)
 
     def check_mixed_cluster(self, older: list[str]) -> None:
-        """Subclasses check here how the upgraded n2 behaves while these nodes are old."""
+        """Subclasses check here how the cluster behaves while these nodes are old."""
 
     def await_health_checks(self, node: str) -> None:
         """Each health check of `web` is an exec by the container's supervisor, and appends a line."""

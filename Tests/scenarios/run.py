@@ -10,8 +10,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from harness import ROOT, promise, releases
-from harness.outcomes import Outcome, State, summary, write_xunit
+from harness import ROOT
+from harness.outcomes import State, summary, write_xunit
 from harness.runner import discover, run_suites
 
 
@@ -22,7 +22,6 @@ def main() -> int:
     parser.add_argument("--filter", type=re.compile, default="", help="only tests whose name has this pattern")
     parser.add_argument("--all", action="store_true", help="also the slow ones")
     parser.add_argument("--basic", action=argparse.BooleanOptionalAction, help="only those of `make test`, or the rest")
-    parser.add_argument("--promise", action="store_true", help="fail where only the last release, or BASELINE, passes")
     parser.add_argument("--list", action="store_true", help="print each class with its budget, and run nothing")
     parser.add_argument("--lanes", type=int, default=os.environ.get("LAB_LANES", "1"), help="labs at a time")
     parser.add_argument("--xunit", type=Path, help="write the outcomes to this file")
@@ -40,14 +39,7 @@ def main() -> int:
         return 0
     if not (options.programs / "swarmctl").exists():
         parser.error(f"{options.programs} has no swarmctl: make build")
-    baseline = os.environ.get("BASELINE", "")
-    if not options.promise:
-        outcomes = run_suites(suites, options.programs, options.lanes, options.logs)
-    elif baseline != "none" and (release := releases.find(baseline)):
-        outcomes = promise.compare(suites, options.programs, release, options.lanes, options.logs)
-    else:
-        outcomes = [Outcome("the promise", State.SKIPPED, "it needs `make old-releases`, or BASELINE")]
-        print(*outcomes)
+    outcomes = run_suites(suites, options.programs, options.lanes, options.logs)
     if options.xunit:
         write_xunit(outcomes, options.xunit)
     print(summary(outcomes))

@@ -12,7 +12,6 @@ PACKAGE = "Tests/machines/package/package.sh"
 SHOP = "Tests/scenarios/shop/shop.sh"
 PROGRAMS = ".build/release"
 LAB_SHARES = 6
-PROMISE_SHARES = 4
 
 
 def tests() -> list[Piece]:
@@ -28,18 +27,6 @@ def tests() -> list[Piece]:
             Piece(f"tests/lab-{share}", f"{script} lab {share} {LAB_SHARES}", 600, peers, lab)
             for share in range(1, LAB_SHARES + 1)
         ),
-    ]
-
-
-def promise() -> list[Piece]:
-    run = f"Tests/scenarios/run.py {PROGRAMS}"
-    return [
-        Piece(
-            f"promise/{share}",
-            f"{run} --promise --lanes=3 $({run} --list | sed -n '{share}~{PROMISE_SHARES}s/ .*//p')",
-            1200,
-        )
-        for share in range(1, PROMISE_SHARES + 1)
     ]
 
 
@@ -83,11 +70,9 @@ def all_pieces(root: Path) -> list[Piece]:
     basic = "Tests/harness/runners/test.sh basic"
     return [
         *tests(),
-        *promise(),
         Piece("year", f"Tests/scenarios/year/run.py {PROGRAMS}", 1300, ("year-deps",)),
         Piece("mutants", "Tests/harness/runners/mutants.py", 1800),
         *matrix(root, "matrix", "--all --shrink", 900),
-        *matrix(root, "release", "--seed 2 --release", 1100),
         Piece("oracle", f"Tests/peers/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
         Piece("migration", f"Tests/peers/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
         Piece("inside", f"Tests/peers/inside/inside.py {PROGRAMS}", 240, ("bench-deps",)),

@@ -11,7 +11,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[2]))
 
 from harness import ROOT
-from harness.releases import ARCHIVE, BUILT, LISTED, PROGRAMS, Release, archives
+from harness.releases import ARCHIVE, BUILT, LAST, LISTED, PROGRAMS, Release, archives
 
 
 def build(release: Release) -> None:
@@ -35,20 +35,20 @@ def build(release: Release) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("versions", nargs="*", help="by default, all that are not optional")
+    parser.add_argument("versions", nargs="*", help="by default, the last one")
     parser.add_argument("--missing", action="store_true", help="name those that are missing, and build nothing")
     options = parser.parse_args()
     known = {release.version: release for release in LISTED}
     if unknown := [name for name in options.versions if name not in known]:
         parser.error(f"there is no release {unknown[0]}, only {', '.join(known)}")
-    for name in options.versions or [release.version for release in LISTED if not release.is_optional]:
+    for name in options.versions or [LAST.version]:
         is_missing = known[name].commit not in archives()
         if not options.missing:
             if is_missing:
                 build(known[name])
             print(f"{name}: {archives()[known[name].commit]}", flush=True)
         elif is_missing:
-            print(f"skipped: the tests with the release {name}: make old-releases VERSIONS={name}")
+            print(f"skipped: the tests with the release {name}: make old-releases")
 
 
 if __name__ == "__main__":

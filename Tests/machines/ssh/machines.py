@@ -64,7 +64,7 @@ def today():
 
 
 def released():
-    return Packages("released", releases.programs("0.3.0"))
+    return Packages("released", releases.programs())
 
 
 def has(output, *texts):
@@ -222,7 +222,12 @@ def from_the_laptop(lab):
 def upgrade_under_load():
     old, new = released(), today()
     with Lab(options.programs, "abc") as lab:
-        has(lab.swarmctl("init", "--package", old.deb, *THREE), "its ports were not tested")
+        lab.swarmctl("init", "--package", old.deb, *THREE)
+        # The daemon puts its rules first until the upgrade restarts it, as those before 0.7.0 did.
+        setting = "SWARM_FIREWALL_ORDER"
+        lab["a"].sh(f"systemctl set-environment {setting}=first && systemctl restart swarmd")
+        lab["a"].sh(f"systemctl unset-environment {setting}")
+        wait_for("the nodes are back", lambda: all(state.startswith("Ready") for state in nodes(lab).values()))
         deploy_web(lab)
         tasks = lab.swarmctl("service", "ps", "-q", "site_web")
         before, last = daemons(lab), leader(lab)

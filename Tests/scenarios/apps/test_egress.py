@@ -3,7 +3,6 @@
 import json
 import socket
 
-from earlier_release import release
 from egress import (
     ALL,
     DATABASE,
@@ -184,7 +183,7 @@ class EgressInUse(GuardCase):
         self.becomes(lambda: self.visit(FRIENDS, self.port), "open open")
         self.assertEqual(self.visit(STRANGERS, self.port), "refused refused")
 
-    def test_other_clients_keep_the_guards(self) -> None:
+    def test_an_export_and_dockers_client_keep_the_guards(self) -> None:
         def outcomes() -> tuple[str, ...]:
             return self.ask("db", DATABASE), self.visit(FRIENDS, self.port), self.visit(STRANGERS, self.port)
 
@@ -194,14 +193,9 @@ class EgressInUse(GuardCase):
 
         file = {"services": {"db": self.service("public", ports=[self.published()])}}
         self.deploy(file)
-        stated, task = guards(), self.tasks(f"{self.name}_db")[0]["ID"]
-        older = (release("0.6.0") / "swarmctl", "-H", self.bed.socket(), "stack")
-        said = self.execute(*older, "deploy", "--resolve-image=never", "-c", f"{self.name}.yml", self.name)
-        self.assertIn("keeps its x-allow", said.output)
-        self.assertEqual((guards(), self.tasks(f"{self.name}_db")[0]["ID"]), (stated, task))
-        for exported in (self.execute(*older, "export", self.name), self.swarmctl("stack", "export", self.name)):
-            self.deploy(exported.stdout)
-            self.assertEqual(guards(), stated)
+        stated = guards()
+        self.deploy(self.swarmctl("stack", "export", self.name).stdout)
+        self.assertEqual(guards(), stated)
         bare = self.service(ports=[f"{self.port}:90"])
         self.assertIn("keeps its x-egress", self.deploy({"services": {"db": bare}}, client="docker").output)
         self.assertEqual(guards(), stated)
@@ -214,18 +208,6 @@ class EgressInUse(GuardCase):
 
 @slow
 class EgressAndDaemons(GuardCase):
-    def test_an_older_node_prevents_guards(self) -> None:
-        self.kill("n2")
-        self.bed.control("start", "--swarmd", str(release("0.6.0") / "swarmd"), "n2")
-        self.becomes(lambda: self.bed.get("/nodes/n2")["Description"]["Engine"]["EngineVersion"], "0.6.0")
-        file = {"services": {"db": self.service(labels={"swarm.egress": "none"})}}
-        for client in ("swarmctl", "docker"):
-            self.assertIn("x-allow", self.deploy(file, client=client, must_succeed=False).stderr)
-        self.assertEqual(self.bed.get("/services"), [])
-        self.kill("n2")
-        self.start("n2")
-        self.becomes(lambda: self.bed.get("/nodes/n2")["Description"]["Engine"]["EngineVersion"] != "0.6.0", True)
-
     def test_guards_outlive_the_daemon_and_are_repaired(self) -> None:
         def check() -> None:
             for node in self.nodes:

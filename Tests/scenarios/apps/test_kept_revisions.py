@@ -7,7 +7,6 @@ from typing import Any
 from total_loss import LossCase
 
 from harness import IMAGE, LabCase, Result, slow
-from harness.upgrades import ReleaseCase
 
 FILE = """\
 # {comment}
@@ -101,20 +100,3 @@ class KeptInBackups(KeptCase, LossCase):
         self.lose_all()
         self.restore()
         self.assertEqual((self.kept(), self.kept("--revision=1")), (text(2, "only a comment"), text(1)))
-
-
-@slow
-class KeptAfterUpgrade(KeptCase, ReleaseCase):
-    managers, workers, version, budget_seconds = 1, 1, "0.8.0", 200
-
-    def test_unchanged_deployment_replaces_no_task(self) -> None:
-        path = self.write("project/compose.yml", text(1))
-        self.old_swarmctl("stack", "deploy", "--resolve-image=never", "-c", path, self.name)
-        task = self.tasks(f"{self.name}_web")[0]["ID"]
-        for node in ("n1", "n2"):
-            self.assertNotIn("WARNING", self.release(text(1)).output)
-            self.assertNotEqual(self.swarmctl("stack", "files", self.name, must_succeed=False).status, 0)
-            self.upgrade(node)
-        self.release(text(1))
-        self.assertEqual((self.revisions(), self.kept()), (["1"], text(1)))
-        self.assertEqual([each["ID"] for each in self.tasks(f"{self.name}_web")], [task])

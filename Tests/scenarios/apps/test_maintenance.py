@@ -4,7 +4,6 @@ import contextlib
 import http.client
 import json
 
-from earlier_release import release
 
 from harness import CLIENTS, IMAGE, TIMEOUT_SECONDS, LabCase, eventually, slow
 
@@ -110,26 +109,3 @@ class LongMaintenance(MaintenanceCase):
         self.assertEqual(self.visit(), (503, PAGE))
         self.execute(*command, "off", self.name)
         self.assertRegex(self.swarmctl("audit").text, r"ann .*stack maintenance .*off")
-
-
-@slow
-class MaintenanceWithOlderNodes(MaintenanceCase):
-    workers, at_once, budget_seconds = 1, 1, 60
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
-        super().setUpClass()
-
-    def test_it_is_refused_while_a_node_would_ignore_it(self) -> None:
-        self.deploy(self.file())
-        stack = (self.current / "swarmctl", "-H", self.bed.socket(), "stack")
-
-        def refusal() -> str:
-            return self.execute(*stack, "maintenance", "on", self.name, must_succeed=False).stderr
-
-        self.assertIn("too old", refusal())
-        self.kill("n1")
-        self.bed.control("start", "n1", "--swarmd", str(self.current / "swarmd"))
-        eventually(lambda: self.assertIn("n2", refusal()))
-        self.execute(*stack, "rm", self.name)

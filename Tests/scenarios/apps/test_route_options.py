@@ -8,7 +8,6 @@ import time
 import zlib
 from collections.abc import Iterator
 
-from earlier_release import release
 from web_peer import LINE, PAGE
 
 from harness import IMAGE, PYTHON, SUPPORT, TIMEOUT_SECONDS, LabCase, eventually, run
@@ -81,8 +80,7 @@ class RouteOptions(LabCase):
         self.assertEqual([len(tasks) for tasks in met], [1] * 4)
         self.assertGreater(len(set.union(*met)), 1)
 
-    def test_the_last_release_handles_a_stack_with_options(self) -> None:
-        old = (release("0.6.0") / "swarmctl", "-H", self.bed.socket())
+    def test_an_export_keeps_the_options_of_labels(self) -> None:
         labels = {
             "traefik.enable": "true",
             "traefik.http.routers.a.rule": "Host(`old.test`)",
@@ -93,12 +91,12 @@ class RouteOptions(LabCase):
         }
         web = {"image": IMAGE, "deploy": {"replicas": 0, "labels": labels}}
         self.deploy({"x-http": "traefik", "services": {"web": web}})
-        exported = self.write("export.yml", self.execute(*old, "stack", "export", self.name).stdout)
+        exported = self.write("export.yml", self.swarmctl("stack", "export", self.name).stdout)
         self.assertIn("swarm.http-option.compress", exported.read_text())
-        again = self.execute(*old, "stack", "deploy", "--resolve-image=never", "--strict", "-c", exported, self.name)
+        again = self.swarmctl("stack", "deploy", "--resolve-image=never", "--strict", "-c", exported, self.name)
         self.assertIn("Unchanged", again.output)
-        self.assertIn("old.test", self.execute(*old, "http", "ls", must_succeed=False).stdout)
-        self.execute(*old, "service", "update", "--no-http", f"{self.name}_web")
+        self.assertIn("old.test", self.swarmctl("http", "ls", must_succeed=False).stdout)
+        self.swarmctl("service", "update", "--no-http", f"{self.name}_web")
         self.assertNotIn("old.test", self.swarmctl("http", "ls", must_succeed=False).stdout)
 
     def test_the_edition_compresses_pages(self) -> None:

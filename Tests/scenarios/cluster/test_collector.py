@@ -4,9 +4,8 @@ import io
 import json
 import os
 import tarfile
-import unittest
 
-from harness import IMAGE, LabCase, releases, slow
+from harness import IMAGE, LabCase, slow
 from harness.forge import Repository
 
 STORE = "/var/lib/swarm/images"
@@ -145,36 +144,6 @@ class WithoutManagers(SmallDisks, LabCase):
         self.fill("n2")
         # The cluster's registry still has a name for the last one.
         self.becomes(lambda: self.present(images, "n2"), images[-1:], 90)
-
-
-@slow
-class OlderManager(SmallDisks, LabCase):
-    workers, budget_seconds = 1, 200
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        older = [commit for commit in releases.archives() if [0, 5] <= releases.version(commit) < [0, 6]]
-        if not older:
-            raise unittest.SkipTest(f"it needs the release 0.5.0 in {releases.RELEASED}")
-        cls.newer, cls.programs = cls.programs, releases.unpack(older[0])
-        super().setUpClass()
-
-    def upgrade(self, node: str) -> None:
-        self.kill(node)
-        programs = [f"--{name}={self.newer}/{name}" for name in ("swarmd", "container-init")]
-        self.bed.control("start", *programs, node)
-        self.bed.wait_for_nodes()
-
-    def test_worker_keeps_the_clusters_images_until_the_manager_is_upgraded(self) -> None:
-        self.upgrade("n2")
-        on_worker = QUICK["deploy"] | {"placement": {"constraints": ["node.role==worker"]}}
-        images = [self.release(size=100, deploy=on_worker) for _ in range(REVISIONS + 2)]
-        self.overflow("n2")
-        self.assertEqual(self.present(images, "n2"), images)
-        self.upgrade("n1")
-        self.fill("n2")
-        self.becomes(lambda: self.present(images, "n2"), images[-REVISIONS:], 90)
-        self.return_to_oldest_revision()
 
 
 @slow

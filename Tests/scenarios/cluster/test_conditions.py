@@ -6,7 +6,6 @@ import signal
 import subprocess
 import threading
 import time
-import unittest
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from full_disks import FILL, FILLER, INODES, STATE, SmallDiskCase
 from hangs import HangCase
 from memory import holding
 
-from harness import IMAGE, LabCase, eventually, releases, slow
+from harness import IMAGE, LabCase, eventually, slow
 from harness.disks import replace_disk
 from harness.receiver import Receivers
 
@@ -245,28 +244,3 @@ class ConditionsAmongManagers(ConditionCase, SmallDiskCase):
         eventually(check, LISTED_SECONDS)
         self.free(node)
         self.becomes(lambda: self.swarmctl("status").status, 0)
-
-
-@slow
-class ConditionsDuringAnUpgrade(ConditionCase):
-    workers, notifies = 2, False
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.release = next((releases.unpack(c) for c in releases.archives() if releases.version(c) == [0, 5, 0]), None)
-        if not cls.release:
-            raise unittest.SkipTest(f"there is no release 0.5.0 in {releases.RELEASED}")
-        super().setUpClass()
-
-    def test_condition_is_listed_once_every_node_can_read_it(self) -> None:
-        self.kill("n3")
-        self.bed.control("start", f"--swarmd={self.release}/swarmd", "n3")
-        self.becomes(lambda: self.bed.get("/nodes/n3")["Description"]["Engine"]["EngineVersion"], "0.5.0")
-        self.on("n2", "mount", "-o", "bind,ro", STATE, STATE)
-        self.becomes(lambda: "condition read-only" in self.swarmctl("info", node="n2").output, True)
-        create = ("service", "create", "--no-resolve-image", "--constraint=node.hostname==n3")
-        self.swarmctl(*create, "--name", self.name, IMAGE, "sleep", "9999")
-        self.assertEqual(self.problems("n2"), [])
-        self.kill("n3")
-        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n3")
-        self.comes_and_goes("n2", "read-only", lambda: self.on("n2", "umount", "-l", STATE))

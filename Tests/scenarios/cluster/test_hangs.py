@@ -10,8 +10,9 @@ from pathlib import Path
 
 from hangs import HangCase, parent
 
-from harness import releases, slow
+from harness import slow
 from harness.lab import PYTHON
+from harness.upgrades import ReleaseCase
 
 # Longer than swarmd takes to find a hang.
 PAUSE_SECONDS = 35
@@ -136,19 +137,12 @@ class NoHangs(HangCase):
 
 
 @slow
-class NoHangsAfterAnUpgrade(HangCase):
-    """It has a lab of its own, because a cluster that has stored a condition refuses releases before 0.6.0."""
-
-    workers = 1
+class NoHangsAfterAnUpgrade(ReleaseCase, HangCase):
+    workers, checks_rest = 1, False
 
     def test_proxy_of_the_last_release(self) -> None:
-        release = releases.find("") or self.skipTest(f"there is no release in {releases.RELEASED}")
-        keeper = parent(self.pair("n2", "haproxy")[0])
-        self.kill("n2")
-        os.killpg(keeper, signal.SIGKILL)
-        self.bed.control("start", f"--swarmd={release}/swarmd", "n2")
         master = self.pair("n2", "haproxy")[0]
-        self.kill("n2")
-        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n2")
+        for node in self.nodes:
+            self.upgrade(node)
         self.await_two_hangs("n2")
         self.assertEqual((self.pair("n2", "haproxy")[0], self.hangs("n2")), (master, 1))

@@ -2,12 +2,10 @@
 
 import json
 import re
-import unittest
-from pathlib import Path
 
 from status import StatusCase
 
-from harness import IMAGE, LabCase, eventually, releases, slow
+from harness import IMAGE, LabCase, eventually, slow
 from harness.forge import Repository
 
 IDLE = {"image": IMAGE, "command": "sleep 1d", "stop_signal": "KILL", "deploy": {"update_config": {"monitor": "1ms"}}}
@@ -225,38 +223,3 @@ class EndedTasksOnAFullDisk(LabCase):
         numbers = list(map(int, self.swarmctl("service", "logs", "--raw", self.name).stdout.split()))
         self.assertEqual(numbers, list(range(numbers[0], 40001)))
         self.assertIn(len(numbers), range(10000, 20000))
-
-
-@slow
-class HistoryDuringAnUpgrade(HistoryCase):
-    workers, budget_seconds = 1, 150
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        former = [commit for commit in releases.archives() if releases.version(commit)[:2] == [0, 6]]
-        if not former:
-            raise unittest.SkipTest(f"it needs the release 0.6.0 in {releases.RELEASED}")
-        cls.current, cls.programs = cls.programs, releases.unpack(former[0])
-        super().setUpClass()
-
-    def ask(self, *words: str) -> str:
-        return self.execute(self.current / "swarmctl", "-H", self.bed.socket(), *words, must_succeed=False).output
-
-    def install(self, node: str, programs: Path) -> None:
-        self.kill(node)
-        self.bed.control("start", "--swarmd", str(programs / "swarmd"), node)
-        self.bed.wait_for_nodes()
-
-    def test_a_mixed_cluster_stores_none_and_can_go_back(self) -> None:
-        web = IDLE | {"command": "sh -c 'echo broken; exit 3'"}
-        web["deploy"] = {"mode": "global", "restart_policy": {"condition": "none"}}
-        self.deploy({"services": {"web": IDLE | {"deploy": {"mode": "global"}}}})
-        self.assertIn("upgrade it", self.ask("status", "--since=1h"))
-        self.assertIn("upgrade it", self.ask("stack", "logs", "--builds", self.name))
-        self.install("n1", self.current)
-        self.deploy({"services": {"other": web}}, "--detach")
-        self.becomes(lambda: self.ask("stack", "logs", "--until=0s", self.name).count("| broken"), 2)
-        self.assertRegex(self.ask("status", "--since=1h"), r"(?s)has succeeded.*once every node runs")
-        self.swarmctl("stack", "rm", self.name)
-        self.install("n1", self.programs)
-        self.becomes(self.status, [])

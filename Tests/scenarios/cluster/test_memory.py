@@ -3,7 +3,6 @@
 import resource
 from pathlib import Path
 
-from earlier_release import release
 from memory import holding
 
 from harness import IMAGE, LabCase, slow
@@ -95,17 +94,3 @@ class MemoryShortage(MemoryCase):
         self.assertIn("memory ran out", self.swarmctl("build", ".", must_succeed=False).output)
         self.assertEqual(self.swarmctl("run", "--rm", IMAGE, *hungry.split(), must_succeed=False).status, 137)
         self.assertEqual(self.read(container, FIRST), ["0"])
-
-
-@slow
-class MemoryScoresAfterUpgrade(MemoryCase):
-    workers, budget_seconds = 1, 100
-
-    def test_running_task_gets_its_score_and_stays(self) -> None:
-        older = release("0.6.0")
-        self.kill("n2")
-        self.bed.control("start", f"--swarmd={older}/swarmd", f"--container-init={older}/container-init", "n2")
-        container = self.create("--constraint=node.hostname==n2")
-        self.kill("n2")
-        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n2")
-        self.becomes(lambda: self.swarmctl("exec", container, "cat", FIRST, node="n2").text, "500")

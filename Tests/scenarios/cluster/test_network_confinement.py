@@ -5,9 +5,8 @@ import shutil
 from pathlib import Path
 from unittest import mock
 
-from earlier_release import release
 
-from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, slow
+from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, releases, slow
 
 DAC_OVERRIDE, SETPCAP, NET_ADMIN, SYS_CHROOT, SYS_ADMIN = (1 << bit for bit in (1, 8, 12, 18, 21))
 CARRIER = NET_ADMIN | SYS_ADMIN
@@ -96,7 +95,7 @@ class NetworkConfinementThroughUpgrades(ConfinementCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs()
         super().setUpClass()
 
     def test_a_confined_process_takes_and_hands_over_a_connection(self) -> None:

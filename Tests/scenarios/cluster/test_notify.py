@@ -2,11 +2,10 @@
 
 import base64
 import json
-import unittest
 
 from notify import BROKEN, WEB, NotifyCase
 
-from harness import eventually, releases, slow
+from harness import eventually, slow
 from harness.receiver import SECRET, SILENCE, Receivers
 
 
@@ -191,33 +190,3 @@ class NotificationsAcrossLeaders(NotifyCase):
         self.becomes(lambda: hook.events(self.name), [f"problem {problem}"])
         self.start(leader)
         self.bed.wait_for_nodes()
-
-
-@slow
-class NotificationsInMixedClusters(NotifyCase):
-    workers, budget_seconds = 1, 60
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        older = [commit for commit in releases.archives() if [0, 2] <= releases.version(commit) < [0, 6]]
-        if not older:
-            raise unittest.SkipTest(f"it needs a release before 0.6.0 in {releases.RELEASED}")
-        cls.current, cls.programs = cls.programs.resolve(), releases.unpack(max(older, key=releases.version))
-        super().setUpClass()
-
-    def test_a_receiver_is_refused_until_all_nodes_are_upgraded(self) -> None:
-        hook, notify = self.server.hook("ops"), (self.current / "swarmctl", "-H", self.bed.socket(), "notify")
-
-        def add() -> str:
-            return self.execute(*notify, "add", "ops", hook.url, must_succeed=False).output
-
-        self.assertIn("too old", add())
-        for node, expected in [("n1", "every node: node n2 runs"), ("n2", "Added ops")]:
-            self.kill(node)
-            programs = [f"--{name}={self.current}/{name}" for name in ("swarmd", "container-init")]
-            self.bed.control("start", *programs, node)
-            eventually(lambda expected=expected: self.assertIn(expected, add()))
-        # An older client's update of the cluster keeps the receiver.
-        self.swarmctl("update", "--task-history-limit", "7")
-        self.execute(*notify, "test")
-        self.assertEqual(len(hook.accepted("TEST")), 1)

@@ -1,7 +1,6 @@
 """Containers keep reaching each other when the route between their nodes changes."""
 
 import re
-import unittest
 from pathlib import Path
 
 from harness import IMAGE, PYTHON, LabCase, basic, eventually, releases, slow
@@ -203,60 +202,3 @@ class HomeRouters(RouteCase):
         for node in ("n1", "n2"):
             self.replace_daemon(node, self.folder)
             self.assert_all_reach_each_other(RECOVERY_SECONDS)
-
-
-def release_without_routes() -> Path:
-    older = [commit for commit in releases.archives() if releases.version(commit) == [0, 5, 0]]
-    if not older:
-        raise unittest.SkipTest(f"it needs the release 0.5.0 in {releases.RELEASED}")
-    return releases.unpack(older[0])
-
-
-@slow
-class OlderNodeBesideHomes(RouteCase):
-    workers, profile = 3, TwoHomes()
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.newer, cls.programs = cls.programs, release_without_routes()
-        super().setUpClass()
-
-    def problems(self) -> list[tuple[str, str]]:
-        return [(problem["Kind"], problem["Name"]) for problem in self.bed.get("/swarm/problems")["Problems"]]
-
-    def test_status_names_the_node_until_it_is_upgraded(self) -> None:
-        for node in ("n1", "n3", "n4"):
-            self.replace_daemon(node, self.newer)
-        self.becomes(self.problems, [("nat-needs-upgrade", "n2")])
-        self.replace_daemon("n2", self.newer)
-        self.becomes(self.problems, [])
-        self.assert_all_reach_each_other()
-
-
-@slow
-class RoutesDuringAnUpgrade(RouteCase):
-    workers, budget_seconds = 3, 150
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.newer, cls.programs = cls.programs, release_without_routes()
-        super().setUpClass()
-
-    def test_older_nodes_keep_their_traffic_beside_a_relayed_pair(self) -> None:
-        for node in ("n2", "n1", "n3"):
-            self.replace_daemon(node, self.newer)
-            self.assert_all_reach_each_other()
-        self.block("n2", "n3")
-        self.assert_all_reach_each_other()
-        self.routes_become("n2", "n3", "n1", "direct")
-
-        self.block("n2", "n4")
-        self.becomes(lambda: self.route("n2", "n4"), "silent")
-        self.unblock("n4")
-        self.assert_all_reach_each_other()
-        self.assertEqual(self.bed.get("/swarm/network/check", "n4")["Dropped"].get("malformed", 0), 0)
-
-        # A relayed node that goes back to the older release can only be reached directly.
-        self.replace_daemon("n3", self.programs)
-        self.unblock("n3")
-        self.assert_all_reach_each_other()

@@ -1,10 +1,9 @@
 """Large packets on narrow paths between nodes, and the paths in `network check`."""
 
 import json
-import unittest
 from typing import Any
 
-from harness import IMAGE, PYTHON, LabCase, eventually, releases, slow
+from harness import IMAGE, PYTHON, LabCase, eventually, slow
 from harness.networks import NarrowPath, SlowLossyPath, drop_on_arrival, script
 
 # A network's usual MTU, and the overlay's headers over IPv4.
@@ -138,28 +137,3 @@ class ClosedOverlayPort(PathCase):
         self.assertEqual(self.swarmctl("network", "check").output, "n1: no differences\n")
         self.on("n2", "nft", "delete table ip profile")
         eventually(lambda: self.assertIn("n1: path to n2: direct", self.swarmctl("network", "check", "--all").stdout))
-
-
-@slow
-class PathToAnOlderNode(PathCase):
-    def test_older_node_keeps_its_traffic_and_gets_no_probes(self) -> None:
-        release = next((releases.unpack(c) for c in releases.archives() if releases.version(c) == [0, 5, 0]), None)
-        if not release:
-            raise unittest.SkipTest(f"there is no release 0.5.0 in {releases.RELEASED}")
-        self.measures(FULL_MTU)
-        self.kill("n2")
-        self.bed.control("start", f"--swarmd={release}/swarmd", "n2")
-        self.becomes(lambda: [self.path("n1", "n2").get(key) for key in ("State", "Probes")], ["direct", None])
-
-        def malformed() -> int:
-            return self.bed.get("/swarm/network/check", "n2")["Dropped"]["malformed"]
-
-        before = malformed()
-        self.deploy_echo()
-        eventually(self.exchange)
-        self.assertIn("n1: path to n2: direct\n", self.swarmctl("network", "check", "--all").stdout)
-        self.assertIn(
-            "n1: no differences\n",
-            self.execute(release / "swarmctl", "-H", self.bed.socket("n1"), "network", "check").stdout,
-        )
-        self.assertEqual(malformed(), before)

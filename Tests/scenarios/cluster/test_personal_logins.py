@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from user_peer import LOGIN_SOCKET
 
 from harness import PYTHON, ROOT, SUPPORT, LabCase, Result, eventually, slow
-from harness.upgrades import ReleaseCase
 
 PEER = SUPPORT / "user_peer.py"
 SCRIPTS = ROOT / "Tests/scenarios/dashboard"
@@ -152,18 +151,10 @@ class PersonalLogins(LoginCase):
 
 
 @slow
-class LoginsAfterAnUpgrade(LoginCase, ReleaseCase):
-    managers, workers, version = 1, 1, "0.8.0"
-
-    def test_a_password_needs_every_node_and_outlasts_a_restore(self) -> None:
-        self.old_swarmctl("user", "add", self.name, "--view", "shop")
-        self.fails_with("upgrade to 0.9.0", self.swarmctl, "user", "invite", self.name, "--browser")
-        self.upgrade("n1")
-        self.fails_with("node n2 runs 0.8.0", self.swarmctl, "user", "invite", self.name, "--browser")
-        self.swarmctl("user", "update", self.name, "--invitation-rm", "--password-rm")
-        self.upgrade("n2")
-        own = self.log_in(Link=eventually(lambda: self.invite("invite", self.name)), Password=PASSWORD)
-        self.old_swarmctl("user", "update", self.name, "--view-add", "blog")
+class LoginsAfterARestore(LoginCase):
+    def test_a_password_outlasts_it(self) -> None:
+        own = self.welcome("--view", "shop")
+        self.swarmctl("user", "update", self.name, "--view-add", "blog")
         self.await_end(own)
         self.swarmctl("backup", "--key-file=key", "cluster.backup")
         self.swarmctl("leave", "--force")

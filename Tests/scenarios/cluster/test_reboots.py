@@ -5,7 +5,6 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from earlier_release import release
 from postgres import build_postgres
 
 from harness import IMAGE, LabCase, basic, slow
@@ -149,28 +148,6 @@ class RebootOfSingleInstances(RebootCase):
     def course(self, name: str) -> list[str]:
         lines = self.swarmctl("service", "logs", "--timestamps", f"{self.name}_{name}").stdout.splitlines()
         return [line.split()[-1] for line in sorted(lines) if f"{name}.1." in line]
-
-
-class RebootOfAnOlderWorker(RebootOfSingleInstances):
-    older = "n2"
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
-        super().setUpClass()
-
-    def start(self, node: str, *daemon_options: str) -> None:
-        folder = self.programs if node == self.older else self.current
-        self.bed.control("start", *(f"--{name}={folder / name}" for name in ("swarmd", "container-init")), node)
-
-    def setUp(self) -> None:
-        for node in set(self.nodes) - {self.older}:
-            self.kill(node)
-            self.boot(node)
-
-
-class RebootUnderAnOlderManager(RebootOfAnOlderWorker):
-    older = "n1"
 
 
 @slow

@@ -35,7 +35,7 @@ AFTER_A_LOSS = re.compile(r"\.GET (/nodes|/swarm\.JoinTokens|/swarm/(volumes|cov
 
 
 @unittest.skipUnless(platform.machine() == "x86_64", "the fixtures' nodes and image are of x86-64")
-class ReleasedData(FixtureCase):
+class DataCase(FixtureCase):
     workers = 2
     lab_options = ("--no-cluster",)
     budget_seconds = 80
@@ -106,7 +106,8 @@ class ReleasedData(FixtureCase):
         self.at(MANAGER, "git", "sync", "--deploy", stack)
         self.until("the commit is deployed", lambda: self.bed.sources()[stack]["Deployed"]["Time"] != former)
 
-    def test_cold_upgrade_keeps_all_and_an_unchanged_deployment_changes_nothing(self) -> None:
+    def upgrade_cold(self) -> None:
+        """Starts today's programs on the stopped nodes, the worker with its data first."""
         forge = self.enterContext(Forge(self.folder / "forge", self.host_address))
         forge.folder = FILES / "forge"
         for node, name in {WORKER: "worker", MANAGER: "manager"}.items():
@@ -117,6 +118,14 @@ class ReleasedData(FixtureCase):
             self.at(MANAGER, "unlock", input=key.read_text())
         self.becomes(lambda: len(self.new_tasks("shop_agent", MANAGER)), 2)
         self.assert_same_data(MANAGER)
+
+
+class ReleasedData(DataCase):
+    def test_cold_upgrade_keeps_all_and_an_unchanged_deployment_changes_nothing(self) -> None:
+        self.upgrade_cold()
+        nodes = [(node["Status"]["State"], node["Description"]["Engine"]) for node in self.bed.get("/nodes")]
+        today = ("ready", self.at(MANAGER, "--version").split()[-1])
+        self.assertEqual([(state, engine["EngineVersion"]) for state, engine in nodes], [today, today])
         eventually(lambda: self.assert_same_objects(MANAGER))
         self.becomes(self.standby_copies, list(self.expected.get("saved", {})))
         for command, output in self.expected["commands"].items():
@@ -129,6 +138,11 @@ class ReleasedData(FixtureCase):
             for spec, _ in after.values():
                 spec["Labels"].pop("swarm.stack.folder", None)
         self.assertEqual(after, before)
+        # The deployment has added what the release did not store: the files, and from 0.7.0 the edition.
+        self.at(MANAGER, "stack", "files", "shop", "--to", "kept")
+        self.assertEqual((FILES / "kept/compose.yml").read_text(), (FILES / "shop/compose.yml").read_text())
+        has_edition = "x-swarm-edition" in self.at(MANAGER, "stack", "export", "shop")
+        self.assertEqual(has_edition, numbers(self.version) >= [0, 7, 0])
 
     def test_backup_restores_the_objects_and_opens_the_backups_of_volumes(self) -> None:
         self.boot(SPARE)
@@ -155,6 +169,55 @@ class WithKit(ReleasedData):
         self.restore("--kit=test.kit")
         self.assert_same_data(SPARE)
         eventually(lambda: self.assert_same_objects(SPARE))
+
+
+@slow
+class LaterFeaturesOnOldData(DataCase):
+    version, budget_seconds = "0.6.0", 120
+
+    def deploy_db_with(self, **keys: object) -> str:
+        path = FILES / "shop/compose.yml"
+        file = json.loads(path.read_text())
+        file["services"]["db"] |= keys
+        path.write_text(json.dumps(file))
+        deploy = ("stack", "deploy", "--resolve-image=never", "-c", path.name, "shop")
+        return self.on(MANAGER, "env", "-C", path.parent, self.lab.swarmctl, *deploy).output
+
+    def test_keys_that_it_ignored_wait_for_the_next_change_and_a_new_kit_has_its_data(self) -> None:
+        """The release stored a file with these keys like one without them."""
+        self.upgrade_cold()
+        before = self.new_tasks("shop_db", MANAGER)
+        output = self.deploy_db_with(pre_start=[{"command": "mkdir -p /data/stepped"}], userns_mode="auto")
+        self.assertIn("no user namespace yet", output)
+        self.assertIn("add a variable to its environment", output)
+        self.assertEqual(self.new_tasks("shop_db", MANAGER), before)
+        self.deploy_db_with(environment={"V": "2"})
+        (task,) = self.new_tasks("shop_db", MANAGER)
+        self.assertIn("stepped", self.at(MANAGER, "exec", task, "ls", "/data"))
+        self.assertNotEqual(self.at(MANAGER, "exec", task, "cat", "/proc/self/uid_map").split()[1], "0")
+        create = "kit create new.kit --password-file test-repository.password --to".split()
+        printed = self.at(MANAGER, *create, FILES / "repository")
+        self.assertIn(f"Saved shop_sessions on {MANAGER}", printed)
+
+
+@slow
+class FoldersOfAnEarlierKit(DataCase):
+    """The kit of 0.7.0 saved only the folders that the cluster had created."""
+
+    version, budget_seconds = "0.7.0", 120
+
+    def uploaded(self) -> set[str]:
+        restic = ("restic", "--no-cache", "--password-file", FILES / "test-repository.password")
+        rows = json.loads(self.execute(*restic, "-r", FILES / "repository", "snapshots", "--no-lock", "--json").stdout)
+        return {Path(tag).name for row in rows for tag in row["tags"] if tag.startswith("volume=")}
+
+    def test_nothing_new_is_uploaded_before_a_yes(self) -> None:
+        self.upgrade_cold()
+        self.at(MANAGER, "kit", "backup")
+        self.assertEqual(self.uploaded() & {"created", "uploads"}, {"created"})
+        self.fails_with(f"uploads on {MANAGER} is in no backup", self.on, MANAGER, self.lab.swarmctl, "kit", "check")
+        self.at(MANAGER, "kit", "include", FILES / "shop/uploads")
+        self.assertIn("uploads", self.uploaded())
 
 
 def define_classes(version: str, template: type) -> None:

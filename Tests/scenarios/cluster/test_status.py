@@ -1,11 +1,10 @@
 """`swarmctl status` lists each problem once, with a command that works, and nothing in a healthy cluster."""
 
 import json
-import unittest
 
 from status import NOWHERE, WEB, StatusCase, kinds
 
-from harness import IMAGE, eventually, releases, slow
+from harness import IMAGE, eventually, slow
 from harness.forge import Repository
 
 
@@ -165,24 +164,3 @@ class ProblemsOfNodes(StatusCase):
         self.start("n3")
         [problem] = self.status("n3")
         self.assertEqual(problem["Remedies"][0]["Command"], "swarmctl unlock")
-
-
-@slow
-class StatusOfOlderDaemons(StatusCase):
-    # The first run unpacks the releases.
-    budget_seconds = 100
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        older = [commit for commit in releases.archives() if [0, 2] <= releases.version(commit) < [0, 6]]
-        if not older:
-            raise unittest.SkipTest(f"it needs a release before 0.6.0 in {releases.RELEASED}")
-        cls.client_program, cls.programs = cls.programs / "swarmctl", releases.unpack(max(older, key=releases.version))
-        super().setUpClass()
-
-    def test_the_client_finds_what_it_can(self) -> None:
-        command = (self.client_program, "-H", self.bed.socket(), "status")
-        self.assertIn("older than 0.6.0", self.execute(*command, must_succeed=False).stdout)
-        self.deploy({"services": {"web": WEB | {"deploy": NOWHERE}}}, "--detach")
-        eventually(lambda: self.assertIn("no suitable node", self.execute(*command, must_succeed=False).stdout))
-        self.assertEqual(self.execute(*command, must_succeed=False).status, 2)

@@ -8,7 +8,6 @@ import tarfile
 import unittest
 from typing import Any
 
-from earlier_release import release
 from postgres import POSTGRES, build_postgres
 
 from harness import IMAGE, LabCase, eventually, slow
@@ -121,17 +120,6 @@ class UserNamespaces(NamespaceCase):
             self.assertNotEqual(self.root(self.app), 0)
             self.swarmctl("service", "update", "--userns=host", f"{self.name}_app")
 
-    def test_auto_alone_replaces_no_task(self) -> None:
-        """Up to 0.6.0, a file with `auto` was stored like one without it."""
-        older = (release("0.6.0") / "swarmctl", "-H", self.bed.socket(), "stack", "deploy", "--resolve-image=never")
-        self.execute(*older, "-c", self.write("old.yml", self.file(userns_mode="auto")), self.name)
-        before = self.tasks(f"{self.name}_app")[0]["ID"]
-        for deploy in (QUICK, QUICK | {"labels": ["a=b"]}):
-            self.assertIn("no user namespace yet", self.deploy(self.file(userns_mode="auto", deploy=deploy)).output)
-            self.assertEqual([task["ID"] for task in self.tasks(f"{self.name}_app")], [before])
-        self.assertNotIn("no user namespace yet", self.deploy(self.file(userns_mode="auto", pids_limit=99)).output)
-        self.assertNotEqual(self.root(self.app), 0)
-
     def test_sidecar_shares_the_namespace_of_its_owner(self) -> None:
         file = self.file(userns_mode="required", network_mode="service:vpn", cap_add=["NET_ADMIN"])
         file["services"]["vpn"] = IDLE | {"userns_mode": "auto"}
@@ -204,15 +192,6 @@ class UserNamespaces(NamespaceCase):
 class UserNamespacesWithData(NamespaceCase):
     managers, workers, budget_seconds = 1, 2, 200
 
-    def test_older_client_keeps_it(self) -> None:
-        self.deploy(self.file(userns_mode="auto"))
-        task = self.tasks(f"{self.name}_app")[0]["ID"]
-        client = (release("0.6.0") / "swarmctl", "-H", self.bed.socket())
-        self.execute(*client, "stack", "deploy", "--resolve-image=never", "-c", f"{self.name}.yml", self.name)
-        self.execute(*client, "service", "update", "--label-add=a=b", f"{self.name}_app")
-        self.assertIn("swarm.userns", self.execute(*client, "stack", "export", self.name).text)
-        self.assertEqual([each["ID"] for each in self.tasks(f"{self.name}_app")], [task])
-
     @unittest.skipUnless(POSTGRES.exists() and shutil.which("restic"), "needs PostgreSQL and restic: make test-deps")
     def test_postgres_through_a_drain_and_a_restore(self) -> None:
         build_postgres(self)
@@ -254,42 +233,3 @@ class UserNamespacesWithData(NamespaceCase):
         self.assertEqual(sql("SELECT * FROM orders"), "teapot")
         self.swarmctl("service", "update", "--userns=host", service)
         self.assertEqual((self.root(self.app), sql("SELECT * FROM orders")), (0, "teapot"))
-
-
-@slow
-class UserNamespacesDuringAnUpgrade(NamespaceCase):
-    managers, workers = 1, 1
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
-        super().setUpClass()
-
-    def upgrade(self, node: str) -> None:
-        self.kill(node)
-        self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), node)
-        eventually(lambda: self.assertNotIn("0.6.0", str(self.bed.get(f"/nodes/{node}")["Description"]["Engine"])))
-        self.bed.wait_for_nodes()
-
-    def test_only_a_required_one_is_refused(self) -> None:
-        client = (self.current / "swarmctl", "-H", self.bed.socket())
-        deploy = (*client, "stack", "deploy", "--resolve-image=never", "-c", "compose.yml", self.name)
-
-        def check(*command: object, status: int) -> None:
-            result = self.execute(*command, must_succeed=False)
-            self.assertEqual((result.status, self.mode()), (status, None))
-            self.assertRegex(result.output, r"user namespace.*version 0\.7\.0")
-
-        for mode, status in (("auto", 0), ("required", 1)):
-            self.write("compose.yml", self.file(userns_mode=mode))
-            check(*deploy, status=status)
-        self.upgrade("n1")
-        for mode, status in (("auto", 0), ("required", 1)):
-            check(*client, "service", "update", f"--userns={mode}", f"{self.name}_app", status=status)
-        self.upgrade("n2")
-        self.write("compose.yml", self.file(userns_mode="auto"))
-        self.assertIn("no user namespace yet", self.execute(*deploy).output)
-        self.assertEqual(self.root(self.app), 0)
-        self.write("compose.yml", self.file(userns_mode="required"))
-        self.execute(*deploy)
-        self.assertNotEqual(self.root(self.app), 0)

@@ -7,7 +7,7 @@ from bound_folders import COUNT, DATA, OTHER, DiskCase
 from postgres import POSTGRES, build_postgres
 from replica_data import service
 
-from harness import Fault, releases, slow
+from harness import Fault, slow
 
 
 class CreatedFolders(DiskCase):
@@ -347,56 +347,3 @@ class BoundDatabases(DatabaseCase):
         self.says("db", "on node n1 is still being written")
         self.on("n1", "touch", self.disk / "db")
         self.has_its_row("n1")
-
-
-@slow
-class FoldersThroughAnUpgrade(DatabaseCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.6.0")
-        super().setUpClass()
-
-    def upgrade(self, node: str) -> None:
-        self.kill(node)
-        self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), node)
-        self.becomes(lambda: self.bed.get(f"/nodes/{node}")["Description"]["Engine"]["EngineVersion"] == "0.6.0", False)
-        self.bed.wait_for_nodes()
-
-    def up_today(self, **services: dict[str, Any]) -> None:
-        words = ("stack", "deploy", "--resolve-image=never", "-c", self.write("today.yml", {"services": services}))
-        self.execute(self.current / "swarmctl", "-H", self.bed.socket(), *words, self.name)
-
-    def test_a_database_keeps_its_task_and_its_folder(self) -> None:
-        def ids() -> list[str]:
-            return [task["ID"] for key in services for task in self.tasks(f"{self.name}_{key}")]
-
-        # The error of 0.6.0 advised creating the folder on every node.
-        for node in self.nodes:
-            self.on(node, "mkdir", self.disk / "db")
-        self.on("n2", "mkdir", self.disk / "files")
-        services = {"db": self.database("./disk/db"), "app": service("./disk/files:/d", script=COUNT)}
-        self.begin(services["db"])
-        self.up(**services)
-        before = ids()
-        self.upgrade("n1")
-        self.up_today(**services)
-        sidecar = service("./disk/new:/d", network_mode="service:app")
-        with self.assertRaisesRegex(Fault, "nothing was deployed.*needs version 0.7.0"):
-            self.up_today(**services, sidecar=sidecar)
-        self.assertEqual(ids(), before)
-        for key in services:
-            self.swarmctl("service", "update", "--force", f"{self.name}_{key}")
-        self.has_its_row("n2")
-        before = ids()
-        self.upgrade("n2")
-        self.up(**services)
-        self.up_today(**services, sidecar=sidecar)
-        self.assertEqual((ids(), self.holders("new")), (before, ["n2"]))
-
-        self.drain("n2")
-        self.says("db", "is on node n2, which is drained")
-        self.says("app", "its files or devices are missing on 1 node")
-        self.assertEqual((self.holders("files"), self.holders("db/PG_VERSION")), (["n2"], ["n2"]))
-        self.set("n2", "active")
-        self.has_its_row("n2")
-        self.becomes(lambda: self.places("app") + self.places("sidecar"), ["n2", "n2"])

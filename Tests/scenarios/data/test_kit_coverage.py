@@ -5,7 +5,7 @@ import shutil
 
 from kit_coverage import LEDGER, PASSWORD, CoverageCase, writer
 
-from harness import IMAGE, eventually, releases, slow
+from harness import IMAGE, eventually, slow
 from harness.forge import Repository
 
 
@@ -192,36 +192,3 @@ class KitOverTime(CoverageCase):
             self.kill("n2")
         self.assertIn(len(self.scheduled()), range(10, len(seen)))
         self.assertEqual(self.saved("shop_data", "order"), "teapot\n")
-
-
-@slow
-class KitThroughAnUpgrade(CoverageCase):
-    workers, budget_seconds = 1, 200
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.6.0")
-        super().setUpClass()
-
-    def test_kit_needs_all_nodes_and_then_covers_older_data(self) -> None:
-        db = writer("echo teapot >/data/order", "data:/data", deploy={"mode": "global"})
-        self.deploy({"services": {"db": db}, "volumes": {"data": {}}}, stack="shop")
-        before = {task["ID"] for task in self.tasks("shop_db")}
-        kit = (self.current / "swarmctl", "-H", self.bed.socket(), "kit")
-        create = (*kit, "create", "shop.kit", "--to", self.folder / "repository")
-        programs = [f"--{name}={self.current / name}" for name in ("swarmd", "container-init")]
-        for node in self.nodes:
-            self.assertRegex(self.execute(*create, must_succeed=False).stderr, "(?i)upgrade")
-            self.assertEqual([name for name in ("shop.kit", "repository") if (self.folder / name).exists()], [])
-            self.kill(node)
-            self.bed.control("start", *programs, node)
-            self.bed.wait_for_nodes()
-        self.becomes(lambda: "0.6.0" in self.swarmctl("node", "ls").text, False)
-        printed = self.execute(*create, **PASSWORD).stdout
-        for node in self.nodes:
-            self.assertIn(f"Saved shop_data on {node}", printed)
-        # The older client writes the cluster's settings, and reads the new backups.
-        self.swarmctl("update", "--task-history-limit", "3")
-        self.assertIn("shop_data", self.swarmctl("volume", "ls", "--backups").text)
-        self.execute(*kit, "check", "shop.kit")
-        self.assertEqual({task["ID"] for task in self.tasks("shop_db")}, before)

@@ -170,42 +170,12 @@ class DeployersFolders(FolderCase):
 
 
 @slow
-class FoldersOfAnEarlierKit(FolderCase):
-    budget_seconds = 200
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.7.0")
-        super().setUpClass()
-
-    def test_nothing_new_is_uploaded_before_a_yes(self) -> None:
-        for name in ("db", "uploads"):
-            self.write(f"project/{name}/file", name)
-        self.release({"db": writer("true", f"./db:{DATABASE}", "./uploads:/uploads", "./created:/created")})
-        self.create()
-        self.kill("n1")
-        self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), "n1")
-        self.becomes(self.undecided, ["db", "uploads"])
-        client = (self.current / "swarmctl", "-H", self.bed.socket())
-        before = self.bed.get("/services/shop_db")["Spec"]
-        self.execute(*client, "stack", "deploy", "--resolve-image=never", "-c", "project/compose.yml", "shop")
-        self.assertEqual(self.bed.get("/services/shop_db")["Spec"], before)
-        self.swarmctl("kit", "backup")
-        self.fails_with("uploads on n1 is in no backup", self.swarmctl, "kit", "check", "shop.kit")
-        self.assertEqual(self.uploaded(), {"created"})
-        self.execute(*client, "kit", "include", "project/uploads")
-        self.assertEqual(self.uploaded(), {"created", "uploads"})
-        self.create()
-        self.assertEqual(self.uploaded(), {"created", "uploads", "db"})
-
-
-@slow
 class LossWithAnEarlierKit(FolderCase):
     budget_seconds = 300
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.7.0")
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs()
         super().setUpClass()
 
     def test_its_backups_restore_the_cluster_and_then_the_stack(self) -> None:
@@ -215,10 +185,6 @@ class LossWithAnEarlierKit(FolderCase):
         self.lose_all()
         uploads = self.disk / "uploads"
         self.on("n1", "mount", "--mkdir", "-t", "tmpfs", "tmpfs", uploads)
-        # The dry run of 0.7.0 passes, although the recovery cannot.
-        self.restore("--dry-run")
-        self.fails_with("mount point", self.restore, "--force")
-
         self.kill("n1")
         self.bed.control("start", *(f"--{name}={self.current / name}" for name in ("swarmd", "container-init")), "n1")
         client = (self.current / "swarmctl", "-H", self.bed.socket())

@@ -1,9 +1,8 @@
 """A request ends a volume's protection by what it declares, whichever client sends it."""
 
-from harness import CLIENTS, IMAGE, LabCase, eventually, releases, slow
+from harness import CLIENTS, IMAGE, LabCase, eventually, slow
 
 # Its swarmctl declares no more than its spec.
-RELEASE = "0.5.0"
 STICKY = {"x-sticky": True}
 
 
@@ -21,16 +20,11 @@ class DeclaredProtection(LabCase):
     def sticky(self) -> str | None:
         return self.bed.get(f"/services/{self.name}_db")["Spec"]["Labels"].get("swarm.sticky")
 
-    def deploy_with_release(self, file: dict) -> None:
-        release = releases.programs(RELEASE)
-        words = ["stack", "deploy", "--detach", "--resolve-image=never", "-c", self.write("old.yml", file), self.name]
-        self.execute(release / "swarmctl", "-H", self.bed.socket("n1"), *words)
-
-    def test_older_swarmctl_ends_it_with_a_file_without_the_key(self) -> None:
+    def test_swarmctl_ends_it_with_a_file_without_the_key(self) -> None:
         self.deploy(self.file(**STICKY), "--detach")
         self.deploy(self.file(**STICKY), client="docker")
         self.assertEqual(self.sticky(), "true")
-        self.deploy_with_release(self.file())
+        self.deploy(self.file(), "--detach")
         self.assertIsNone(self.sticky())
 
     def test_dockers_client_ends_it_by_removing_the_label(self) -> None:
@@ -56,10 +50,10 @@ class DeclaredProtection(LabCase):
         self.assertIn("no longer asks for its standby copy", answer.stderr)
         self.assertEqual(labels(), {})
 
-    def test_older_swarmctl_adds_an_equal_worker(self) -> None:
-        self.deploy_with_release(self.file(**STICKY))
+    def test_swarmctl_adds_an_equal_worker(self) -> None:
+        self.deploy(self.file(**STICKY), "--detach")
         self.becomes(lambda: len(self.tasks(f"{self.name}_db")), 1)
-        self.deploy_with_release(self.file("db", "second", **STICKY))
+        self.deploy(self.file("db", "second", **STICKY), "--detach")
         self.becomes(lambda: len(self.tasks(f"{self.name}_second")), 1)
 
     def test_service_that_dockers_client_renames_waits(self) -> None:

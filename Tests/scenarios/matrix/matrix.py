@@ -16,13 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
-sys.path.append(str(Path(__file__).resolve().parents[2] / "benchmarks"))
 
-import baseline
 import coverage
 import runner
 import serving
-from baseline import Side
 from harness.outcomes import Outcome, State, summary, write_xunit
 from operations import Operation, operations
 from plan import PLAIN_CASES, Case, all_pairs, unavailable
@@ -56,7 +53,6 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--only", metavar="PATTERN", help="the operations that match, and those that they need")
     parser.add_argument("--serving", metavar="PATTERN", help="only the rows of serving.py that match")
     parser.add_argument("--shrink", action="store_true", help="find the settings that a failure needs")
-    parser.add_argument("--release", action="store_true", help="also run the last release, or BASELINE, and compare")
     parser.add_argument("--list-labs", action="store_true", help="print the names of the labs that would run, and exit")
     parser.add_argument("--lab", metavar="NAME", help="this lab only")
     parser.add_argument("--xunit", type=Path, metavar="FILE", help="write the results there too")
@@ -85,20 +81,19 @@ def chosen_operations(programs: str, options: argparse.Namespace) -> list[Operat
     return [operation for operation in available if operation.name in needed]
 
 
-def run_lab(number: int, side: Side, share: Share, options: argparse.Namespace) -> list[Result]:
+def run_lab(number: int, share: Share, options: argparse.Namespace) -> list[Result]:
     def report(line: str) -> None:
-        say(f"{side.label(f'lab {number}')}: {line}")
+        say(f"lab {number}: {line}")
 
-    steps = chosen_operations(side.programs, options) if share.cases else []
+    steps = chosen_operations(options.programs, options) if share.cases else []
     has_spares = any(step.needs_spares for step in steps)
-    with testbed(side.programs, number, has_spares) as cluster, ThreadPoolExecutor(1) as pool:
+    with testbed(options.programs, number, has_spares) as cluster, ThreadPoolExecutor(1) as pool:
         # These mostly wait, so they run alongside the first operations.
         changes = pool.submit(serving.run, cluster, share.changes, report)
         results = runner.run(cluster, share.cases, steps, report, changes.result)
         first_failures = {found.case: found for found in reversed(results) if found.fault and not found.known_fault}
         results += changes.result()
-        shrinks = options.shrink and not side.release
-        for failure in list(first_failures.values())[: MAXIMUM_SHRUNK_FAILURES if shrinks else 0]:
+        for failure in list(first_failures.values())[: MAXIMUM_SHRUNK_FAILURES if options.shrink else 0]:
             report(f"shrunk: --case {runner.shrink(cluster, failure, steps)} --only '^{failure.operation}$'")
     return results
 
@@ -110,7 +105,7 @@ def all_labs(options: argparse.Namespace) -> dict[str, Share]:
             return {"serving": Share([], changes)}
         sys.exit(f"matrix.py: no row matches {options.serving}: {'; '.join(row.name for row in serving.CHANGES)}")
     cases = options.case or all_pairs(options.seed, None if options.all else len(Mode))
-    if not options.case and (options.all or options.release):
+    if not options.case and options.all:
         cases += PLAIN_CASES
     if invalid := [str(case) for case in cases if not case.is_valid]:
         sys.exit(f"matrix.py: the table does not allow {invalid[0]}")
@@ -120,7 +115,7 @@ def all_labs(options: argparse.Namespace) -> dict[str, Share]:
         return labs
     if options.all:
         return labs | {"serving": Share([], serving.CHANGES)}
-    return labs if options.release else {"1": Share(cases, [row for row in serving.CHANGES if not row.is_slow])}
+    return {"1": Share(cases, [row for row in serving.CHANGES if not row.is_slow])}
 
 
 def chosen_labs(options: argparse.Namespace) -> dict[str, Share]:
@@ -130,25 +125,10 @@ def chosen_labs(options: argparse.Namespace) -> dict[str, Share]:
     return {options.lab: labs[options.lab]} if options.lab else labs
 
 
-def run(sides: list[Side], shares: list[Share], options: argparse.Namespace) -> dict[Side, list[Result]]:
+def run(shares: list[Share], options: argparse.Namespace) -> list[Result]:
     with ThreadPoolExecutor(LABS_AT_ONCE) as pool:
-        labs = [
-            (side, pool.submit(run_lab, number, side, share, options))
-            for number, (side, share) in enumerate(itertools.product(sides, shares), 1)
-        ]
-    return {side: [result for owner, lab in labs if owner == side for result in lab.result()] for side in sides}
-
-
-def compare_with_release(results: list[Result], old: list[Result], release: Side) -> None:
-    """Tells regressions from faults that the release has too. Both fail the run."""
-    passed_then = {(result.case, result.operation) for result in old if not result.fault and not result.known_fault}
-    passed_now = {(result.case, result.operation) for result in results if not result.fault}
-    for case, operation in sorted(passed_then - passed_now, key=str):
-        say(f"regression: {operation} of {case or 'serving.py'}")
-    say(
-        f"{release.release} passes {len(passed_then)} of {len(old)} that it reached; "
-        f"{len(passed_then - passed_now)} of these do not pass today"
-    )
+        labs = [pool.submit(run_lab, number, share, options) for number, share in enumerate(shares, 1)]
+    return [result for lab in labs for result in lab.result()]
 
 
 def judged_ways(results: list[Result]) -> list[tuple[str, str | None]]:
@@ -186,11 +166,7 @@ def main() -> None:
     say(
         f"{len(cases)} services with {len({name for case in cases for name in case.names})} of {len(SETTINGS)} settings"
     )
-    today, release = Side(options.programs), baseline.find_release() if options.release else None
-    found = run([today, release] if release else [today], list(labs.values()), options)
-    results = found[today]
-    if release:
-        compare_with_release(results, found[release], release)
+    results = run(list(labs.values()), options)
     outcomes = [("every field has a row", "; ".join(coverage.problems()) or None)] + [
         (result.options, result.fault) for result in results if not result.known_fault
     ]

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from pathlib import Path
 
 from harness import PYTHON, ROOT
-from harness.releases import LISTED, archives, unpack
+from harness.releases import LAST, archives, unpack
 from effects import expect
 from service import BROKEN, SETTLE_SECONDS, Service, flattened
 from setting import SCALABLE, Fault, Mode, Setting, Trait
@@ -335,19 +335,10 @@ def client(name: str, program: Path | str | None, remedy: str, *words: str, **en
 
 def clients(programs: str) -> list[Operation]:
     words = ("service", "update", "--detach", "--env-add", "{variable}", "{service}")
-    releases = [
-        client(
-            f"swarmctl of {commit}",
-            unpack(commit) / "swarmctl" if commit in archives() else None,
-            "make old-releases",
-            *words,
-        )
-        for _, commit, is_optional in LISTED
-        if not is_optional
-    ]
+    released = unpack(LAST.commit) / "swarmctl" if LAST.commit in archives() else None
     return [
         client("swarmctl", Path(programs, "swarmctl"), "make build", *words),
-        *releases,
+        client(f"swarmctl of {LAST.version}", released, "make old-releases", *words),
         client("docker", shutil.which("docker") or BUILD / "docker-clients/usr/bin/docker", "make test-deps", *words),
         client("docker 29", BUILD / "docker-29/bin/docker", "make test-deps, with micromamba", *words),
         client(

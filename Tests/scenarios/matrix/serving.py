@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from enum import Enum, auto
 
-from cluster import PYTHON
 from effects import expect, expect_no_loss
 from runner import Result
 from service import merged, version_of
@@ -19,6 +18,8 @@ from setting import JSON, Fault
 from settings import deploy
 from testbed import IMAGE, MANAGER, Testbed, eventually
 from traffic import TIMEOUT_SECONDS, Traffic, Way, ask, ask_by_name
+
+from harness import PYTHON
 
 MAIN, SECOND = 8080, 9090
 NETWORK, CALLER = "serving", "serving-caller"

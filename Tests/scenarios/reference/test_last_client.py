@@ -1,32 +1,16 @@
-"""A deployment takes the same steps with the client or the manager of a release, and behind a socket proxy."""
+"""The last release's swarmctl deploys with today's managers, as CI jobs do during an upgrade."""
 
-import shutil
-import unittest
 from pathlib import Path
 
-from earlier_release import release
+from harness import IMAGE, LabCase, Result, releases
 
-from harness import IMAGE, LabCase, Result, slow, wait_for
-
-HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
-PROXY = """
-defaults
-  mode http
-  timeout connect 1m
-  timeout client 10m
-  timeout server 10m
-listen proxy
-  bind unix@{own}
-  http-request deny if {{ path_reg /deployments }}
-  server swarmd unix@{daemon}
-"""
 # Each hook and task notes its start. `web` notes whether `db` was healthy by then.
 DB = "rm -f /test/up; sleep 1; echo db $$V >>/test/log; touch /test/up; exec sleep 999"
 WEB = "[ $$V != broken ] || exit 1; { [ -e /test/up ] || echo early; echo web $$V; } >>/test/log; exec sleep 999"
 
 
-class DeployerCase(LabCase):
-    at_once, budget_seconds = 3, 100
+class ClientOfTheLastRelease(LabCase):
+    budget_seconds = 100
 
     def stack(self, client: list[object], *words: object, **options: object) -> Result:
         return self.execute(*client, "stack", *words, self.name, **options)
@@ -79,55 +63,5 @@ class DeployerCase(LabCase):
         self.stack([*client], "rollback")
         self.assertEqual(services(), ["db", "web"])
 
-
-class OtherClients(DeployerCase):
-    def test_client_of_the_last_release(self) -> None:
-        self.check_deployments(release() / "swarmctl", "-H", self.bed.socket())
-
-    @slow
-    def test_client_with_its_own_ending(self) -> None:
-        self.check_endings(release("0.6.0") / "swarmctl", "-H", self.bed.socket())
-
-    @unittest.skipUnless(HAPROXY, "there is no haproxy: make test-deps")
-    def test_proxy_that_refuses_the_routes_of_deployments(self) -> None:
-        own, daemon = self.folder / "proxy.sock", self.bed.socket().removeprefix("unix://")
-        self.spawn([HAPROXY, "-db", "-f", self.write("proxy.cfg", PROXY.format(own=own, daemon=daemon))])
-        wait_for("the proxy listens", own.exists)
-        self.check_deployments(self.lab.swarmctl, "-H", f"unix://{own}")
-        self.assertEqual(self.bed.get(f"/stacks/{self.name}/deployments"), [])
-
-    def test_older_client_replaces_no_task_for_unchanged_shipped_files(self) -> None:
-        web = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "volumes": ["./www:/www:ro"]}
-        file = {"x-ship-files": True, "services": {"web": web | {"deploy": {"update_config": {"monitor": "1s"}}}}}
-        self.write("www/index.html", "first")
-        self.deploy(file)
-        client = [release() / "swarmctl", "-H", self.bed.socket()]
-        words = "--resolve-image=never", "-c", f"{self.name}.yml"
-        task = self.tasks(f"{self.name}_web")[0]["ID"]
-        self.stack(client, "deploy", *words)
-        self.assertEqual([each["ID"] for each in self.tasks(f"{self.name}_web")], [task])
-        self.write("www/index.html", "second")
-        self.stack(client, "deploy", *words)
-        self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "cat", "/www/index.html").text, "second")
-
-
-@slow
-class OlderManagerOfDeployments(DeployerCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release()
-        super().setUpClass()
-
-    def test_todays_client(self) -> None:
-        self.check_deployments(self.current / "swarmctl", "-H", self.bed.socket())
-
-
-@slow
-class OlderManagerWithPlans(DeployerCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
-        super().setUpClass()
-
-    def test_todays_client(self) -> None:
-        self.check_endings(self.current / "swarmctl", "-H", self.bed.socket())
+    def test_it_deploys_rolls_back_and_prunes(self) -> None:
+        self.check_endings(releases.programs() / "swarmctl", "-H", self.bed.socket())

@@ -2,13 +2,12 @@
 
 import base64
 import json
-import unittest
 from typing import Any
 
 from api_versions import DOCKER_29
 from registries import SECRET, WITH_ACCOUNT, RegistryCase
 
-from harness import CLIENTS, IMAGE, Result, eventually, releases, slow
+from harness import CLIENTS, IMAGE, Result, eventually
 from harness.registry import ACCOUNT, PASSWORD, USER, Registry
 
 BARE_TAG = "was sent without a digest"
@@ -250,50 +249,3 @@ class Accounts(AccountCase):
         editor = "sed -i s/999/998/"
         self.swarmctl("stack", "edit", "--yes", *WITH_ACCOUNT, self.name, VISUAL=editor, EDITOR=editor, **SECRET)
         self.assertEqual((got_account(self.registry), got_account(self.other)), (True, False))
-
-
-@slow
-class SpecsThroughAnUpgrade(AccountCase):
-    workers = 1
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.release = next((releases.unpack(c) for c in releases.archives() if releases.version(c) == [0, 6, 0]), None)
-        if not cls.release:
-            raise unittest.SkipTest(f"there is no release 0.6.0 in {releases.RELEASED}")
-        cls.lab_options = (f"--swarmd={cls.release}/swarmd", f"--container-init={cls.release}/container-init")
-        super().setUpClass()
-
-    def upgrade(self, node: str) -> None:
-        self.kill(node)
-        programs = [f"--{name}={self.programs.resolve()}/{name}" for name in ("swarmd", "container-init")]
-        self.bed.control("start", *programs, node)
-        eventually(lambda: self.assertNotIn("0.6.0", str(self.bed.get(f"/nodes/{node}")["Description"]["Engine"])))
-
-    def test_stored_services_an_older_worker_and_an_older_client(self) -> None:
-        web, moved = f"{self.name}_web", f"{self.name}-moved"
-
-        def deploy(step: str) -> tuple[object, ...]:
-            service = {"image": IMAGE, "command": "sleep 999", "deploy": {"labels": {"step": step}}}
-            self.deploy({"version": "3.8", "services": {"web": service}}, client="docker")
-            self.becomes(lambda: len(self.tasks(web)), 1)
-            printed = self.execute(self.release / "swarmctl", "-H", self.bed.socket(), "service", "inspect", web)
-            found = json.loads(printed.text)[0]
-            return self.tasks(web)[0]["ID"], found["Version"], found["Spec"], found.get("PreviousSpec")
-
-        def has_defaults() -> bool:
-            return "UpdateConfig" in self.bed.get(f"/services/{web}", insertDefaults="false")["Spec"]
-
-        deploy("1")
-        before = deploy("2")
-        self.create("n2", *WITH_ACCOUNT, "--replicas=0", name=moved)
-        self.docker("service", "update", "--detach", "--no-resolve-image", "--image", self.other_image, moved)
-        self.upgrade("n1")
-        self.assertEqual(self.advice(), ["shared-account"])
-        self.leave("docker")
-        self.assertEqual(deploy("2"), before)
-        self.upgrade("n2")
-        self.assertTrue(has_defaults())
-        self.assertEqual(deploy("2"), before)
-        self.upgrade("n1")
-        self.assertFalse(has_defaults())

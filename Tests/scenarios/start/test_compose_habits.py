@@ -1,6 +1,6 @@
 """What a file for Compose takes for granted: joinable networks and Docker's addresses."""
 
-from harness import IMAGE, LabCase, Result, releases, slow
+from harness import IMAGE, LabCase, Result
 
 SOCKET = "/var/run/docker.sock:/var/run/docker.sock"
 
@@ -74,21 +74,3 @@ class ComposeHabits(LabCase):
         self.assertNotRegex(said, "hunter2|environment.ALL")
         bound = self.deploy(stack(ports=[f"172.17.0.1:{self.port}:80"]), "--dry-run", must_succeed=False)
         self.assertIn("ports has the address 172.17.0.1", bound.stderr)
-
-
-@slow
-class ComposeHabitsWithAnOlderManager(LabCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), releases.programs("0.8.0")
-        super().setUpClass()
-
-    def test_deployments_go_on_as_before(self) -> None:
-        def deploy(file: dict) -> str:
-            words = "stack", "deploy", "--resolve-image=never", "-c", self.write("new.yml", file), self.name
-            return self.execute(self.current / "swarmctl", "-H", self.bed.socket(), *words).stderr
-
-        volumes = [SOCKET, f"{self.write('app.conf', 'old')}:/app.conf:ro"]
-        self.deploy(stack(volumes=volumes))
-        self.assertEqual(deploy(stack(volumes=volumes)), "")
-        self.assertIn("exists with another value of attachable", deploy(stack(True, volumes=volumes)))

@@ -4,7 +4,6 @@ import re
 import subprocess
 from typing import Any
 
-from earlier_release import release
 
 from harness import IMAGE, LabCase, slow
 
@@ -207,34 +206,3 @@ class EditionOnTwoNodes(EditionCase):
         former = self.ids()
         self.bed.control("partition", "n2")
         self.returns(former)
-
-
-@slow
-class EditionThroughAnUpgrade(EditionCase):
-    workers, budget_seconds = 1, 90
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.current, cls.programs = cls.programs.resolve(), release("0.7.0")
-        super().setUpClass()
-
-    def test_tasks_and_their_volumes_stay(self) -> None:
-        client = (self.current / "swarmctl", "-H", self.bed.socket())
-        deploy = (*client, "stack", "deploy", "--resolve-image=never", "-c", f"{self.name}.yml", self.name)
-        self.deploy(EDITION | {"services": {"web": IDLE | PAIR | {"image": KEEPER}}})
-        for slot in "12":
-            self.swarmctl("exec", f"{self.web}.{slot}", "touch", f"/data/{slot}")
-        former = self.ids()
-        programs = [f"--{name}={self.current / name}" for name in ("swarmd", "container-init")]
-        for node in self.nodes:
-            self.assertEqual(self.execute(*deploy).stderr, "")
-            self.kill(node)
-            self.bed.control("start", *programs, node)
-            self.becomes(lambda node=node: "0.7.0" in str(self.bed.get(f"/nodes/{node}")["Description"]), False)
-            self.bed.wait_for_nodes()
-        self.assertIn("Unchanged", self.execute(*deploy).stdout)
-        self.assertEqual(self.ids(), former)
-        self.assertEqual(len(self.bed.get(f"/stacks/{self.name}/revisions")), 1)
-        self.assertIn("x-swarm-edition", self.execute(*client, "stack", "export", self.name).stdout)
-        self.swarmctl("service", "update", "--force", self.web)
-        self.assertEqual([self.swarmctl("exec", f"{self.web}.{slot}", "ls", "/data").text for slot in "12"], ["1", "2"])

@@ -7,7 +7,6 @@ from typing import Any
 from provider_peers import identity
 
 from harness import IMAGE, PYTHON, SUPPORT, LabCase, Result, eventually, slow
-from harness.upgrades import ReleaseCase
 
 QUICK = {"update_config": {"monitor": "100ms"}, "restart_policy": {"delay": "100ms"}}
 APP = {"image": IMAGE, "init": True, "command": "sleep 9999", "volumes": ["data:/data"], "deploy": QUICK}
@@ -247,22 +246,3 @@ class ImagesOfStartSteps(AppCase):
         before = self.ids()
         self.deploy(file)
         self.assertEqual(self.ids(), before)
-
-
-@slow
-class StartStepsThroughAnUpgrade(AppCase, ReleaseCase):
-    version = "0.8.0"
-
-    def test_an_ignored_step_runs_with_the_next_change(self) -> None:
-        steps = [{"command": "touch /data/stepped"}]
-        file = self.file(pre_start=steps)
-        self.old_swarmctl("stack", "deploy", "--resolve-image=never", "-c", self.write("old.yml", file), self.name)
-        first = self.ids()
-        self.assertIn("is ignored until all nodes run", self.deploy(file).output)
-        self.upgrade("n1")
-        self.becomes(lambda: self.bed.get("/nodes/n1")["Description"]["Engine"]["EngineVersion"] == self.version, False)
-        for _ in range(2):
-            self.assertIn("add a variable to its environment", self.deploy(file).output)
-            self.assertEqual(self.ids(), first)
-        self.deploy(self.file(pre_start=steps, environment={"V": "2"}))
-        self.assertEqual(self.inside("ls", "/data"), "stepped")

@@ -1,7 +1,4 @@
-"""What the tests of habits share. A habit is an ordinary way of working, which no guard may stop.
-
-Habits use only what 0.4.0 has, so that `make test-promise` can tell whether a release had them working.
-"""
+"""What the tests of habits share. A habit is an ordinary way of working, which no guard may stop."""
 
 from typing import Any
 
