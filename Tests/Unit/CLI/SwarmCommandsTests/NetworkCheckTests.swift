@@ -56,12 +56,11 @@ import Testing
         #expect(faults.hasPrefix("n2 is up, but does not answer n1 at 192.0.2.2:4789/udp: "))
     }
 
-    /// An old node reports neither drops nor repairs.
-    @Test func `The report of an older node has differences but no history`() throws {
-        let old: JSONValue = .object([
+    @Test func `A report without drops and repairs has differences but no history`() throws {
+        let answer: JSONValue = .object([
             "NodeID": .string(""), "Hostname": .string("n2"), "Differences": .array([.string("a"), .string("b")]),
         ])
-        let report = try NetworkReport(old)
+        let report = try NetworkReport(answer)
         #expect(report.differences == ["a", "b"] && report.history(now: Timestamp(nanoseconds: 0)).isEmpty)
         let silent = NetworkReport(hostname: "n3", missing: "the node is down")
         let faults = try #require(NetworkReport.faults(in: [report, silent]))

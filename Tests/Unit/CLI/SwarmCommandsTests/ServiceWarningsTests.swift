@@ -10,8 +10,8 @@ import Testing
         let back = "in other words: no virtual IP in network back"
         let front = "for now, the service has no virtual IP in network front"
         var warnings = ServiceWarnings()
-        // An older daemon states no causes.
-        var atOnce = warnings.add(Docker.Updated(Warnings: [front, "another"]).warnings, of: "web")
+        let first = Docker.Updated(Warnings: ["another"]).adding([DaemonWarning(.noVirtualIP, front)])
+        var atOnce = warnings.add(first.warnings, of: "web")
         let answer = Docker.Updated().adding([DaemonWarning(.noVirtualIP, back)])
         for number in 1...300 { atOnce += warnings.add(answer.warnings, of: "s\(number)") }
         #expect(atOnce == ["another"])
