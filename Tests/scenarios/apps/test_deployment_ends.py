@@ -158,7 +158,7 @@ class CommitOutcomes(CommitCase):
 
 @slow
 class DeliberateCommits(CommitCase):
-    """Commits that spell their changes out are not held. These scenarios also run on 0.5.0."""
+    """Commits that spell their changes out are not held."""
 
     at_once, budget_seconds = 3, 180
 

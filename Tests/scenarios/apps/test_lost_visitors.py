@@ -158,7 +158,7 @@ class DjangoAtAPort(DjangoSite):
 
 @slow
 class GoodUpdatesAtAPort(DjangoSite):
-    """Updates with the edition that refuse a former name on purpose. They pass on the programs of 0.7.0 too."""
+    """Updates with the edition that refuse a former name on purpose."""
 
     def moves(self, old: Keys, new: Keys, way_out: Keys | None = None) -> None:
         self.deploy(self.file(variables(RELEASE="1", **old), has_edition=True))

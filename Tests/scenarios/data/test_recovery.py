@@ -99,8 +99,6 @@ class CopyCase(RecoveryCase):
 
 @slow
 class StagingWithProductionsFile(CopyCase):
-    """These habits work on 0.6.0."""
-
     def starts_empty(self, files: str = "copy", **keys: Any) -> None:
         result = self.deploy_copy(**keys)
         self.assertEqual(result.status, 0, result.output)

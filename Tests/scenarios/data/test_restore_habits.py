@@ -1,4 +1,4 @@
-"""How people restore clusters and databases, and fill volumes by hand. These habits need 0.5.0."""
+"""How people restore clusters and databases, and fill volumes by hand."""
 
 import shutil
 import unittest
