@@ -57,8 +57,9 @@ package struct Application {
                 named.filter { $0.fallback == nil }.map(\.name) + (original.contains(/- ["']?~\//) ? ["HOME"] : [])
             settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:], needed: needed)
             (hosts, domains) = (Set(settings.routes.map(\.host.description)), settings.domains)
-            // Dokploy serves plain HTTP by default, but the front door redirects a public name to HTTPS.
-            var secure = Set(settings.routes.map(\.host).filter { !$0.isPrivate }.map(\.description))
+            // Dokploy serves plain HTTP by default, but the front door redirects a public name and a login to HTTPS.
+            let hasLogin = choices.protects == true
+            var secure = Set(settings.routes.map(\.host).filter { hasLogin || !$0.isPrivate }.map(\.description))
             secure.formUnion(
                 settings.environment.filter { secure.contains($1) }.keys.flatMap { ["${\($0)}", "$" + $0] })
             var addresses = Dictionary(uniqueKeysWithValues: secure.map { ($0, "https://" + $0) })
@@ -190,7 +191,7 @@ extension StackPlan {
 
     var addresses: [String] {
         services.flatMap(\.spec.httpRoutes).flatMap { route in
-            route.hosts.map { "\($0.isPrivate ? "http" : "https")://\($0)\(route.path)" }
+            route.hosts.map { "\($0.isPrivate && !route.hasLogin ? "http" : "https")://\($0)\(route.path)" }
         }
     }
 

@@ -31,6 +31,9 @@ public struct Service: Hashable, Sendable {
     public var joinedWriters: [ServiceID] = []
     /// Whether replicas with common volumes or written folders have run on several nodes, so that they stay free to spread.
     public var isSpread: Bool = false
+    /// Whether its routes with ``HTTPRoute/hasSecurableLogin`` redirect plain HTTP to HTTPS. A service that 0.9.0 has
+    /// stored gets this with its next change.
+    public var securesLogins: Bool = false
     /// Set for jobs only.
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
@@ -97,6 +100,8 @@ extension Service: StructMessage {
         try coder.field(181, "was_last_update_unchanged", &wasLastUpdateUnchanged)
         try coder.list(190, "joined_writers", &joinedWriters)
         try coder.field(200, "is_spread", &isSpread)
+        try coder.field(201, "secures_logins", &securesLogins)
+        coder.isNew(if: securesLogins)
         coder.isNew(if: isSpread)
     }
 }

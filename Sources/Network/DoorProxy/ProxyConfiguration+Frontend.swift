@@ -21,6 +21,7 @@ extension ProxyConfiguration {
     var client: String { hasProxies ? "var(txn.client)" : "src" }
     /// The sample that is `http` or `https`.
     var scheme: String { hasProxies ? "var(txn.scheme)" : "var(sess.scheme)" }
+    private var lacksTLS: String { "{ \(scheme) -m str http }" }
 
     mutating func addFrontend() {
         let backends = backends.sorted { $0.key < $1.key }
@@ -57,7 +58,9 @@ extension ProxyConfiguration {
     }
 
     private mutating func addListeners() {
-        let tls = "ssl crt-list \(certificateList()) strict-sni alpn h2,http/1.1"
+        // A client that asks for an address sends no name. Without `strict-sni`, it gets the first certificate.
+        let strictness = plan.selfSigned.keys.contains(where: \.isAddress) ? "" : " strict-sni"
+        let tls = "ssl crt-list \(certificateList())\(strictness) alpn h2,http/1.1"
         // Tasks are in the ingress network too, and must not be able to claim a client's address.
         add(
             """
@@ -80,7 +83,11 @@ extension ProxyConfiguration {
     private mutating func certificateList() -> String {
         var names: [String: String] = [:]
         var list: [String] = []
-        for case (let host, let pem?) in plan.certificates.sorted(by: { $0.key < $1.key }) {
+        let certified = plan.certificates.compactMapValues { $0 }
+        // HAProxy serves a host without a certificate with its wildcard's, which clients may trust.
+        let selfSigned = plan.selfSigned.filter { certified[$0.key.coveringWildcard ?? $0.key] == nil }
+            .sorted { $0.key.isAddress == $1.key.isAddress ? $0.key < $1.key : $0.key.isAddress }
+        for (host, pem) in selfSigned + certified.sorted(by: { $0.key < $1.key }) {
             let path = names[pem] ?? file("\(names.count).pem", [pem])
             names[pem] = path
             list.append("\(path) \(host)")
@@ -242,6 +249,15 @@ extension ProxyConfiguration {
         "{ req.fhdr(host) -m reg '\(port == FrontDoor.ports[0] ? "^[^:]*$|" : ""):\(port)$' }"
     }
 
+    mutating func addRedirectToHTTPS(if condition: String?) {
+        let redirect = "redirect prefix https://%[req.fhdr(host),field(1,:)]"
+        let ports = plan.door.settings.hostPorts
+        if ports[1] != FrontDoor.ports[1] {
+            addRule("\(redirect):\(ports[1]) code 308", if: lacksTLS, condition, Self.names(port: ports[0]))
+        }
+        addRule("\(redirect) code 308", if: lacksTLS, condition)
+    }
+
     private mutating func addCertificateRules() {
         func isAmong(_ name: String, _ hosts: some Sequence<HostName>) -> String {
             "{ var(txn.host) -m str -f \(file(name, hosts.sorted().map(\.description))) }"
@@ -255,21 +271,12 @@ extension ProxyConfiguration {
                 "http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].\(literal(thumbprint)) "
                     + "if { path_beg \(prefix) } \(isChallenged) { path_reg '^\(prefix)[-_a-zA-Z0-9]+$' }")
         }
-        let isPlain = "{ \(scheme) -m str http }"
         let (secured, waiting) = (plan.certificates.filter { $0.value != nil }.keys, plan.waitingHosts)
         let (isSecured, isWaiting) = (isAmong("secured.list", secured), isAmong("waiting.list", waiting))
         let notice = literal("This host is waiting for its certificate.\n")
-        if !secured.isEmpty {
-            let (redirect, ports) = (
-                "http-request redirect prefix https://%[req.fhdr(host),field(1,:)]", plan.door.settings.hostPorts
-            )
-            if ports[1] != FrontDoor.ports[1] {
-                add("\(redirect):\(ports[1]) code 308 if \(isPlain) \(isSecured) \(Self.names(port: ports[0]))")
-            }
-            add("\(redirect) code 308 if \(isPlain) \(isSecured)")
-        }
+        if !secured.isEmpty { addRedirectToHTTPS(if: isSecured) }
         if !waiting.isEmpty {
-            add("http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)")
+            add("http-request return status 503 content-type text/plain string \(notice) if \(lacksTLS) \(isWaiting)")
         }
         let uncertified = plan.placeholderHosts.map(\.description)
         if !uncertified.isEmpty {

@@ -24,6 +24,10 @@ extension ProxyConfiguration {
             add("http-request set-var(txn.rated) str(\(other.backend)) if \(condition) !{ var(txn.rated) -m found }")
             addRate(of: other, counter: 2, if: "{ var(txn.rated) -m str \(other.backend) }")
         }
+        if route.securesLogin { addRedirectToHTTPS(if: nil) }
+        for (other, condition) in others where other.securesLogin && !route.securesLogin {
+            addRedirectToHTTPS(if: condition)
+        }
         addLogin(of: route, if: nil)
         for (other, condition) in others where other.users == nil || other.users != route.users {
             addLogin(of: other, if: condition)

@@ -16,6 +16,8 @@ package struct ProxyPlan: Hashable, Sendable {
         /// The service's stack, if that is confined.
         var confinedStack: String?
         var maintenance: StackMaintenance?
+        /// Whether plain HTTP is redirected before the login.
+        var securesLogin: Bool = false
 
         var isGuarded: Bool { settings.hasLogin || !settings.allowed.isEmpty || settings.rate != nil }
         package var backend: String { "\(service).\(settings.number)" }
@@ -44,6 +46,8 @@ package struct ProxyPlan: Hashable, Sendable {
     private(set) var routes: [Route] = []
     /// The hosts that are served by HTTPS, each with its chain and key; nil while it has none.
     var certificates: [HostName: String?] = [:]
+    /// The chains and keys of the hosts that need HTTPS only for their logins.
+    private(set) var selfSigned: [HostName: String] = [:]
     /// The hosts for which the node answers ACME challenges.
     private(set) var challengedHosts: Set<HostName> = []
     /// The servers by backend. They and ``nodes`` change without a reload.
@@ -184,7 +188,7 @@ package struct ProxyPlan: Hashable, Sendable {
             let route = Route(
                 service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary,
                 otherLogins: otherLogins, confinedStack: site.labels[ClusterTask.stackLabel],
-                maintenance: site.maintenance)
+                maintenance: site.maintenance, securesLogin: site.securesLogins && settings.hasSecurableLogin)
             routes.append(route)
             if let name = settings.auth, users == nil {
                 faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")
@@ -195,6 +199,8 @@ package struct ProxyPlan: Hashable, Sendable {
                     certificates.updateValue(issued[claim.host.description], forKey: claim.host)
                 } else if case .secret(let name) = claim.certificate {
                     certificates.updateValue(site.secrets[name], forKey: claim.host)
+                } else {
+                    selfSigned[claim.host] = issued[claim.host.description]
                 }
             }
             let options = ProxyPlan.poolOptions + settings.protocolOptions
@@ -217,8 +223,6 @@ extension HTTPRoute {
         if usesTLS { return " ssl verify none sni req.fhdr(host),field(1,:)" }
         return usesHTTP2 ? " " + ProxyConfiguration.http2Options : ""
     }
-
-    var hasLogin: Bool { auth != nil || forwardAuth != nil }
 
     /// Whether this route has a login or a list of addresses that the other one lacks.
     func admitsFewer(than other: HTTPRoute) -> Bool {

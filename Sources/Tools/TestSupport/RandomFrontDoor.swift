@@ -42,6 +42,7 @@ extension RandomObjects {
         var site = SiteOrder(
             name: text(), labels: pairs(), secrets: pairs(), isStopped: flag(), isMeasured: flag(), isAsleep: flag())
         site.managers = list { $0.id() }
+        site.securesLogins = flag()
         return .site(site)
     }
 }

@@ -23,6 +23,10 @@ public struct IssuedChain: Sendable {
         guard (try? leaf.extensions.subjectAlternativeNames)?.contains(.dnsName(host.description)) == true else {
             throw refusal("it is for another host")
         }
+        self.init(leaf, documents: documents, key: key)
+    }
+
+    init(_ leaf: Certificate, documents: [PEMDocument], key: ACMEKey) {
         pem = (documents.map(\.pemString) + [key.key.pemRepresentation]).map { $0 + "\n" }.joined()
         notBefore = .zero + .seconds(Int64(leaf.notValidBefore.timeIntervalSince1970))
         notAfter = .zero + .seconds(Int64(leaf.notValidAfter.timeIntervalSince1970))

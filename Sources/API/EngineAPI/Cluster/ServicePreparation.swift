@@ -98,6 +98,7 @@ extension EngineAPI {
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await shareImages(of: spec)
         }
+        warnings += tables.loginWarnings(updating: current, to: spec)
         var wanted = current
         wanted.spec = spec
         warnings += volumeWarnings(for: wanted, exchange, in: tables)

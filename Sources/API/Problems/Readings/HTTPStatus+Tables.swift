@@ -25,6 +25,13 @@ extension Docker.HTTPStatus {
                         Host: claim.host.description, Path: claim.path, Service: service.spec.name, Tasks: ports.count,
                         Certificate: Docker.HTTPCertificate(claim, own: own, ordered: ordered, door, tables, now: now))
                     host.Port = route.port == HTTPRoute.exposedPort ? ports.min() : route.port
+                    if service.securesLogins, route.hasLogin, host.Certificate.Kind == .privateName,
+                        index < route.hosts.count
+                    {
+                        host.Certificate.SelfSigned = true
+                        let record = tables.certificate(of: claim.host)
+                        host.Certificate.NotAfter = record?.isSelfSigned == true ? record?.notAfter.rfc3339 : nil
+                    }
                     let scheme = host.Certificate.isSecure ? 1 : 0
                     if door.hostPorts[scheme] != FrontDoor.ports[scheme] { host.PublishedPort = door.hostPorts[scheme] }
                     if service.isAsleep { host.Asleep = true }

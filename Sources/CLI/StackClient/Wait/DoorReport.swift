@@ -39,11 +39,9 @@ package struct DoorReport {
     /// Whether a node or a certificate is still on its way, without a fault so far.
     var isPending: Bool {
         if status.Routes.isEmpty { return false }
-        return status.Nodes.contains { !$0.Serving && $0.Fault == nil || $0.Outdated == true }
-            || hasEntry
-                && status.Routes.map(\.Certificate).contains {
-                    $0.Kind == .acme && $0.NotAfter == nil && $0.Fault == nil
-                }
+        if status.Nodes.contains(where: { !$0.Serving && $0.Fault == nil || $0.Outdated == true }) { return true }
+        let awaited = status.Routes.map(\.Certificate).filter { $0.Kind == .acme || $0.SelfSigned == true }
+        return hasEntry && awaited.contains { $0.NotAfter == nil && $0.Fault == nil }
     }
 
     /// A line for each host and path.
@@ -98,6 +96,7 @@ extension Docker.HTTPHost {
 
 extension Docker.HTTPCertificate {
     package var words: String {
+        if SelfSigned == true { return "self-signed certificate" }
         if let end = NotAfter { return "certificate until \(end.prefix(10))" }
         return switch Kind {
         case .acme: "waiting for its certificate"

@@ -35,8 +35,7 @@ public struct FrontDoor: Hashable, Sendable {
 
     /// Whether the host is served by HTTPS with a certificate from the ACME authority.
     public func ordersCertificate(for claim: HTTPClaim) -> Bool {
-        claim.certificate == .automatic && IPv4Address(claim.host.description) == nil
-            && !(claim.host.isPrivate && acme.directory.isEmpty)
+        claim.certificate == .automatic && !claim.host.isAddress && !(claim.host.isPrivate && acme.directory.isEmpty)
     }
 }
 

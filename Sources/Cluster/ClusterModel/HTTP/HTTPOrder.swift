@@ -78,6 +78,8 @@ public struct SiteOrder: Hashable, Sendable {
     public var maintenance: StackMaintenance?
     /// The managers that serve the dashboard's site, the preferred one first; empty for a service.
     public var managers: [NodeID] = []
+    /// ``Service/securesLogins``.
+    public var securesLogins: Bool = false
 
     public init(
         name: String, labels: [String: String], secrets: [String: String] = [:], isStopped: Bool = false,
@@ -104,6 +106,7 @@ extension SiteOrder: StructMessage {
         try coder.field(6, "is_asleep", &isAsleep)
         try coder.field(7, "maintenance", &maintenance)
         try coder.ids(8, "managers", &managers)
+        try coder.field(9, "secures_logins", &securesLogins)
     }
 }
 

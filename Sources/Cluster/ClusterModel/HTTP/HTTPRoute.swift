@@ -124,6 +124,11 @@ public struct HTTPRoute: Hashable, Sendable {
                 + "\(keys(isOption: false)); the labels for \(keys(isOption: true)) begin with \(optionLabel) instead")
     }
 
+    public var hasLogin: Bool { auth != nil || forwardAuth != nil }
+
+    /// Whether it has a login, and does not ask for plain HTTP.
+    public var hasSecurableLogin: Bool { hasLogin && certificate != .none }
+
     /// The names of the secrets that it needs.
     public var secrets: [String] {
         if case .secret(let name) = certificate { [name] + [auth].compactMap { $0 } } else { [auth].compactMap { $0 } }
@@ -282,6 +287,12 @@ public struct HTTPClaim: Hashable, Sendable, CustomStringConvertible {
     public var host: HostName
     public var path: String
     public var certificate: HTTPRoute.Certificate
+
+    public init(host: HostName, path: String, certificate: HTTPRoute.Certificate) {
+        self.host = host
+        self.path = path
+        self.certificate = certificate
+    }
 
     public var description: String { host.description + path }
 

@@ -3,7 +3,7 @@ public import Primitives
 public enum CertificateTag: Sendable {}
 public typealias CertificateID = Identifier<CertificateTag>
 
-/// The ACME certificate of one host, and the progress towards its next one. Only the leader writes it.
+/// The ACME or self-signed certificate of one host, and the progress towards its next one. Only the leader writes it.
 public struct HostCertificate: Hashable, Sendable {
     public var id: CertificateID
     public var meta = Meta()
@@ -19,7 +19,7 @@ public struct HostCertificate: Hashable, Sendable {
     public var retryAt = Timestamp.zero
     /// When ``pem`` is due for renewal.
     public var renewAt = Timestamp.zero
-    /// The directory URL of the authority that issued ``pem``.
+    /// The directory URL of the authority that issued ``pem``; empty if that is self-signed.
     public var directory = ""
     /// The attempts since the last certificate or change of settings, each counted before it begins.
     public var attempts: UInt64 = 0
@@ -40,6 +40,8 @@ public struct HostCertificate: Hashable, Sendable {
         self.id = id
         self.host = host
     }
+
+    public var isSelfSigned: Bool { !pem.isEmpty && directory.isEmpty }
 }
 
 extension HostCertificate: StructMessage {

@@ -27,6 +27,7 @@ public struct HostName: Hashable, Comparable, Sendable, CustomStringConvertible 
     }
 
     public var isWildcard: Bool { description.hasPrefix("*") }
+    public var isAddress: Bool { IPv4Address(description) != nil }
 
     /// The wildcard whose certificate is valid for this name too. Clients accept none for a top-level domain.
     public var coveringWildcard: HostName? {
@@ -39,7 +40,7 @@ public struct HostName: Hashable, Comparable, Sendable, CustomStringConvertible 
     public var isPrivate: Bool {
         let labels = description.split(separator: ".").filter { $0 != "*" }
         let domains = ["localhost", "test", "example", "invalid", "local", "internal", "arpa", "lan", "home", "corp"]
-        return labels.count < 2 || IPv4Address(description) != nil || domains.contains { $0[...] == labels.last }
+        return labels.count < 2 || isAddress || domains.contains { $0[...] == labels.last }
     }
 
     public static func < (a: Self, b: Self) -> Bool { a.description < b.description }

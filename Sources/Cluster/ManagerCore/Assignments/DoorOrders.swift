@@ -26,6 +26,9 @@ struct DoorOrders: Hashable, Sendable {
             else { continue }
             content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
         }
+        for case let record? in tables.selfSignedHosts.map(tables.certificate(of:)) where record.isSelfSigned {
+            content.append(.certificate(CertificateOrder(host: record.host, pem: record.pem)))
+        }
         let confined = Set(services.filter(\.spec.task.isConfined).compactMap(\.spec.stack))
         content += services.filter { !tables.isWithdrawn($0) }.map { service in
             var site = SiteOrder(service, tables)
@@ -95,6 +98,7 @@ extension SiteOrder {
             isMeasured: service.isTestingCanary || spec.sleepsAfter != nil || spec.autoscaling?.requests != nil,
             isAsleep: service.isAsleep && !tables.isStopped(service))
         maintenance = tables.maintenance(ofStack: spec.stack)
+        securesLogins = service.securesLogins
     }
 }
 

@@ -2,12 +2,14 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// The leader's next steps for ACME certificates.
+/// The leader's next steps for the certificates of the front door.
 public struct CertificatePlan: Hashable, Sendable {
     /// Whether the account's key has to be made first. Nothing is ordered until it is stored.
     public private(set) var needsAccount = false
     /// The hosts for which to begin an attempt.
     public private(set) var starts: [HostName] = []
+    /// The hosts that need a new self-signed certificate.
+    public private(set) var signings: [HostName] = []
     /// Changed faults of hosts for which no attempt begins.
     public private(set) var faults: [HostName: String] = [:]
     public private(set) var deletions: [Change] = []
@@ -18,7 +20,12 @@ public struct CertificatePlan: Hashable, Sendable {
     public init(_ tables: ClusterTables, running: Set<HostName>, checks: [HostName: HostChecks], now: Timestamp) {
         guard let settings = tables.cluster?.frontDoor.acme else { return }
         let hosts = tables.certifiedHosts
-        planDeletions(tables, keeping: Set((hosts + running).map(\.description)), now: now)
+        let selfSigned = tables.selfSignedHosts
+        planDeletions(tables, keeping: Set((hosts + selfSigned + running).map(\.description)), now: now)
+        for host in selfSigned where !running.contains(host) {
+            let record = tables.certificate(of: host) ?? .blank
+            if record.isSelfSigned, now < record.renewAt { look(at: record.renewAt) } else { signings.append(host) }
+        }
         if hosts.isEmpty { return }
         look(at: now + CertificateLimits.longestSleep)
         needsAccount = settings.accountKey.isEmpty || settings.thumbprint.isEmpty
@@ -52,11 +59,11 @@ public struct CertificatePlan: Hashable, Sendable {
         }
     }
 
-    /// A certificate outlasts its host, so that deploying the host again orders nothing. So does a back-off.
+    /// An ordered certificate outlasts its host, so that deploying the host again orders nothing. So does a back-off.
     private mutating func planDeletions(_ tables: ClusterTables, keeping hosts: Set<String>, now: Timestamp) {
         for record in tables.certificates.sorted where !hosts.contains(record.host) {
             let end = max(record.notAfter, record.retryAt)
-            if now < end {
+            if now < end, !record.isSelfSigned {
                 look(at: end)
             } else {
                 deletions.append(.delete(.certificate(record.id), version: record.meta.version))

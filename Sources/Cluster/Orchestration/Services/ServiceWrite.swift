@@ -34,6 +34,7 @@ public struct ServiceWrite: Sendable {
     public func service(_ id: ServiceID, in tables: ClusterTables, now: Timestamp) -> Service {
         var service = ServiceUpdates.created(id, spec, now: tables.startOfRun(of: spec, at: now))
         service.bind(bindings)
+        service.securesLogins = spec.securesLogins(replacing: nil, in: tables)
         service.joinedWriters = rivals(in: tables).joinedWriters(of: service)
         return noted(in: service, replacing: nil)
     }
@@ -120,6 +121,7 @@ extension ServiceUpdates {
         if service.spec.task.container.mounts.allSatisfy({ $0.folderName == nil }), !spec.commonVolumes.isEmpty {
             updated.isSpread = false
         }
+        if spec.securesLogins(replacing: service.spec, in: tables) { updated.securesLogins = true }
         // No outdated task would begin the update, which watches the new ones.
         if updated.update == nil, updated.taskVersion != service.taskVersion, !spec.mode.isJob,
             tables.awaitsDeployment(service)

@@ -36,6 +36,7 @@ public enum StackRollback {
                 var created = ServiceUpdates.created(former ?? id(), tables.withAccountOfStack(spec), now: now)
                 // Do not start a recreated job: it already ran when it was first created.
                 created.job?.startedAt = nil
+                created.securesLogins = spec.securesLogins(replacing: nil, in: tables)
                 creations.append(.create(.service(created)))
                 continue
             }

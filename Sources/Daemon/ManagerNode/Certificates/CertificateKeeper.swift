@@ -130,6 +130,14 @@ actor CertificateKeeper {
             try await store.write([.update(.cluster(cluster), bySpec: false)])
         }
         for deletion in plan.deletions { try await store.write([deletion]) }
+        for host in plan.signings {
+            let now = Clock.wallTime
+            let chain = try IssuedChain.selfSigned(for: host, at: now)
+            var record = store.record(of: host)
+            record.orderDirectory = ""
+            record.finishAttempt(pem: chain.pem, notBefore: chain.notBefore, notAfter: chain.notAfter, at: now)
+            try await store.save(record)
+        }
         for (host, fault) in plan.faults { try await store.note(fault, of: host) }
     }
 

@@ -73,12 +73,14 @@ extension Docker {
             case acme, secret
             /// The route asks for plain HTTP.
             case off = "none"
-            /// Plain HTTP, because the authority issues no certificate for the name.
+            /// The authority issues no certificate for the name. It has plain HTTP, unless it is `SelfSigned`.
             case privateName = "private"
         }
 
         public var Kind: Source
         public var Secret: String?
+        /// True for a private name whose route has HTTPS for its login, otherwise nil.
+        public var SelfSigned: Bool?
         /// nil while there is no certificate.
         public var NotAfter: String?
         public var Fault: String?
@@ -87,7 +89,7 @@ extension Docker {
 
         public init(Kind: Source) { self.Kind = Kind }
 
-        public var isSecure: Bool { Kind == .acme || Kind == .secret }
+        public var isSecure: Bool { Kind == .acme || Kind == .secret || SelfSigned == true }
     }
 
     public struct HTTPNode: Codable, Hashable, Sendable {
