@@ -13,11 +13,11 @@ package final class DeploymentNotes: Sendable {
         var left: [String]
         /// The pre-deploy job of the service in progress.
         var job: String?
-        var returnPoint = ReturnPoint.unsaved
+        var returnPoint: UInt64?
         /// The services that get a new image on their volumes.
         var upgraded: [String] = []
         var isUndoing = false
-        /// The daemon is out of reach, and the deployment has asked for a rollback on failure.
+        /// The leader has the rollback, or will decide on it because the daemon is out of reach.
         var isLeftToLeader = false
         /// The leader executes the plan, unless the deployment is cancelled.
         var isSubmitted = false
@@ -72,12 +72,12 @@ package final class DeploymentNotes: Sendable {
         for event in view.Events ?? [] { take(event.event) }
         state.withLock { state in
             state.isSubmitted = false
-            if state.returnPoint == .unsaved, let number = view.ReturnTo { state.returnPoint = .revision(number) }
+            state.returnPoint = state.returnPoint ?? view.ReturnTo
         }
     }
 
     func run(_ job: String?) { state.withLock { $0.job = job } }
-    func remember(_ returnPoint: ReturnPoint) { state.withLock { $0.returnPoint = returnPoint } }
+    func remember(_ returnPoint: UInt64?) { state.withLock { $0.returnPoint = returnPoint } }
     func show(complete: [String], open: [String]) { state.withLock { $0.progress = (complete, open) } }
     func upgrade(_ names: [String]) { state.withLock { $0.upgraded = names } }
     func leaveToLeader() { state.withLock { $0.isLeftToLeader = true } }
@@ -126,9 +126,9 @@ extension DeploymentNotes.State {
 
     private var wayBack: String? {
         switch returnPoint {
-        case .unsaved, .refused: nil
-        case .revision(0): "run `swarmctl stack rm \(stack)` to remove the stack"
-        case .revision(let number):
+        case nil: nil
+        case 0?: "run `swarmctl stack rm \(stack)` to remove the stack"
+        case let number?:
             "run `swarmctl stack rollback --to \(number) \(stack)` to restore the previous state"
         }
     }

@@ -11,7 +11,7 @@ package struct DeploymentPolicy: Sendable {
 
     enum Origin: Hashable, Sendable {
         case user
-        /// The revision is the return point of an interrupted attempt, whose changes no record has.
+        /// The revision is the return point of an interrupted attempt.
         case commit(returningTo: UInt64?)
     }
 
@@ -79,6 +79,9 @@ package struct DeploymentPolicy: Sendable {
         if let timeout { policy.wait.limit = timeout }
         return policy
     }
+
+    /// The return point of the interrupted attempt that a commit continues.
+    var continuedRevision: UInt64? { if case .commit(let revision) = origin { revision } else { nil } }
 
     /// When to resolve a service's image. `pull_policy: always` raises `changed` to `always` for that service.
     func resolution(for service: ServicePlan) -> ImageResolution {

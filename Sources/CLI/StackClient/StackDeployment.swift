@@ -61,17 +61,20 @@ package struct StackDeployment: Sendable {
     {
         let beginning = ContinuousClock.now
         do {
-            let (files, binds) = try await stage(try await turn.take(&journal))
+            recorder.continueAttempt(from: policy.continuedRevision)
+            try await turn.take(&journal)
+            let (files, binds) = try await stage()
             let survey = try await surveyAfterOtherHooks(files)
+            try PlanSize(survey).check()
             try await confirm()
             let review = try await DeploymentReview(approving: survey, files, engine)
             let prepared = try await prepare(survey, review, files, &journal)
             var rollout = Rollout(prepared, binds: binds, engine, reporter)
             return await rollout.run(&journal, since: beginning)
-        } catch { return await ending.outcome(of: error, &journal) }
+        } catch { return await verdict.outcome(of: error, &journal) }
     }
 
-    private func stage(_ plan: StackPlan) async throws -> (files: StagedFiles, binds: MissingBindWatch) {
+    private func stage() async throws -> (files: StagedFiles, binds: MissingBindWatch) {
         if let files = command?.files {
             let binds = try await MissingBindWatch(for: files.plan, policy.wait, engine)
             return (files, binds)
@@ -109,9 +112,7 @@ package struct StackDeployment: Sendable {
         // A build releases the turn.
         var objects = survey.objects
         try await turn.retake(&objects, &journal)
-        // The changes of an earlier attempt look like services that were failing before.
-        let former =
-            journal.isContinuation ? FormerState() : try await FormerState(of: images.plan, policy, objects, engine)
+        let former = try await FormerState(of: images.plan, policy, objects, engine)
         journal.scope.failing = former.failing
         return PreparedDeployment(
             survey: survey.with(images.plan, objects), review: review, images: images.pins, former: former,
@@ -133,9 +134,9 @@ package struct StackDeployment: Sendable {
 
     private var turn: StackTurn { StackTurn(plan: plan, wait: policy.wait, engine: engine, reporter: reporter) }
 
-    /// The ending of a deployment that has not reached its rollout.
-    private var ending: ClientEnding {
-        ClientEnding(plan: plan, policy: policy, objects: StackObjects(), engine: engine, reporter: reporter)
+    /// The verdict on a deployment that has not reached its rollout.
+    private var verdict: DeploymentVerdict {
+        DeploymentVerdict(plan: plan, policy: policy, objects: StackObjects(), engine: engine, reporter: reporter)
     }
 
     package func preview() async throws -> StackPreview { try await DryRun(self).preview() }
@@ -187,6 +188,7 @@ package struct StackDeployment: Sendable {
     /// Rolls back an interrupted attempt, for a commit that has failed before its own deployment.
     package func rollBack(after failure: CommandFailure) async -> DeploymentOutcome {
         var journal = DeploymentJournal(plan, policy, notes)
-        return await ending.end(after: failure, &journal)
+        recorder.continueAttempt(from: policy.continuedRevision)
+        return await verdict.fail(with: failure, &journal)
     }
 }

@@ -87,22 +87,20 @@ struct VolumeSuccession {
     /// Waits until no task of a removed or left-over service writes to a volume that gets a new writer. A rollback
     /// waits even with `--detach`, because the new writer must not start earlier.
     ///
-    /// - Parameter addsGracePeriod: whether the timeout begins only after a task's grace period.
     /// - Throws: ``CommandFailure`` if a task still runs after `--timeout`.
-    func awaitFormerWriters(_ engine: EngineClient, _ wait: Waiting, addsGracePeriod: Bool = false) async throws {
+    func awaitFormerWriters(_ engine: EngineClient, _ wait: Waiting) async throws {
         if gained.isEmpty { return }
         let start = ContinuousClock.now
         let limit = wait.limit
         var printer = ProgressPrinter(isQuiet: wait.quiet, to: engine.output)
         defer { printer.end() }
-        while let (writer, task) = try await firstWriter(engine, except: []) {
+        while let writer = try await formerWriter(engine, except: []) {
             if writer.isNodeDown {
                 printer.end()
                 return engine.output.warning(writer.warning)
             }
             printer.show(writer.progress, problems: [])
-            let grace = Duration.nanoseconds(addsGracePeriod ? task.Spec.ContainerSpec?.StopGracePeriod ?? 0 : 0)
-            if let limit, ContinuousClock.now - start - grace >= limit {
+            if let limit, ContinuousClock.now - start >= limit {
                 throw CommandFailure(writer.failure(after: limit), status: .timedOut)
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
@@ -111,12 +109,6 @@ struct VolumeSuccession {
 
     /// - Parameter sharers: IDs of the services that keep writing.
     func formerWriter(_ engine: EngineClient, except sharers: Set<String>) async throws -> OutgoingWriter? {
-        try await firstWriter(engine, except: sharers)?.writer
-    }
-
-    private func firstWriter(_ engine: EngineClient, except sharers: Set<String>) async throws
-        -> (writer: OutgoingWriter, task: Docker.Task)?
-    {
         let tasks = try await formerWriters(engine).filter { !sharers.contains($0.ServiceID ?? "") }
         if tasks.isEmpty { return nil }
         let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
@@ -124,7 +116,7 @@ struct VolumeSuccession {
         let task = tasks.first(where: { !down.contains($0.NodeID ?? "") }) ?? tasks[0]
         let volumes = task.Spec.writableVolumes.intersection(gained).sorted()
         let isDown = down.contains(task.NodeID ?? "")
-        return (OutgoingWriter(task: task.place, volumes: volumes, isNodeDown: isDown), task)
+        return OutgoingWriter(task: task.place, volumes: volumes, isNodeDown: isDown)
     }
 
     private func formerWriters(_ engine: EngineClient) async throws -> [Docker.Task] {

@@ -205,6 +205,8 @@ public struct PlanAnswer: Codable, Sendable {
     public var Deployment: DeploymentView
     /// The warnings that a request for each service would have got, by its name.
     public var Services: [String: Docker.Updated]
+    /// Why the stack's revision will lack the hooks and conditions of the plan.
+    public var ProcedureRefusal: String?
 
     public init(_ deployment: DeploymentView, warnings: [String: [DaemonWarning]]) {
         Deployment = deployment

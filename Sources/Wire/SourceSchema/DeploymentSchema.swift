@@ -30,7 +30,8 @@ public struct DeploymentReport: Codable, Hashable, Sendable {
     public var Number: UInt64
     public var Phase: String
     public var WantsTurn: Bool?
-    /// The client leaves, and the leader watches the services.
+    /// The leader ends the deployment. It watches the services first, unless the report has the client's verdict: a
+    /// cause, or a watch step that is done.
     public var Detaches: Bool?
     public var RollsBack: Bool?
     public var TimeoutMilliseconds: Int64?
@@ -46,8 +47,10 @@ public struct DeploymentReport: Codable, Hashable, Sendable {
     /// How many of the leader's events the client has read. Until it has read the last one, the report only renews the
     /// deployment, unless it has a cause: that stops the plan.
     public var SeenEvents: Int?
-    /// Whether the client waits for a rollback that the leader takes over.
+    // For 0.9.0: its client writes a rollback itself, and says whether it waits for one that the leader takes over.
     public var FollowsRollback: Bool?
+    /// The stack's revision before an interrupted attempt. All changes since then count as this deployment's.
+    public var ContinuesFrom: UInt64?
 
     /// - Parameter deployment: any turn but `released` asks for the turn.
     public init(_ deployment: StoredDeployment) {
@@ -237,6 +240,12 @@ public struct DeploymentView: Codable, Hashable, Sendable {
     }
 
     public var isRollingBack: Bool { Phase == "\(StoredDeployment.Phase.rollingBack)" }
+    /// Whether the leader has the verdict of a client, and has yet to prune or to write the rollback.
+    public var isEnding: Bool {
+        let watch: DeploymentStepView? = Steps.first { $0.Kind == "\(StoredDeployment.Step.Kind.watch)" }
+        let hasVerdict: Bool = Cause != nil || watch?.State == "\(StoredDeployment.Step.State.done)"
+        return hasVerdict && client == .detached && !isFinished && !RolledBack
+    }
     public var isFinished: Bool { EndedAt != nil }
     public var hasTurn: Bool { Turn == "\(StoredDeployment.Turn.held)" }
     public var isQueued: Bool { Turn == "\(StoredDeployment.Turn.queued)" }

@@ -36,7 +36,9 @@ extension EngineAPI {
                 deployment.warn((notes?.warnings ?? []) + lasting)
             }
         }
-        return try Reply.json(PlanAnswer(try await progress(of: deployment, after: 0), warnings: draft.warnings))
+        var answer = PlanAnswer(try await progress(of: deployment, after: 0), warnings: draft.warnings)
+        answer.ProcedureRefusal = draft.procedureRefusal
+        return try Reply.json(answer)
     }
 
     /// Starts a new deployment with the plan of a failed one. It has no client: the leader also watches and undoes it.
@@ -104,6 +106,7 @@ private struct PlanDraft {
     let exchange: Exchange
     /// By service.
     var warnings: [String: [DaemonWarning]] = [:]
+    var procedureRefusal: String?
 
     /// The warnings for the record, in case the client vanishes. Only the client could mask decrypted values.
     var lastingWarnings: [String] {
@@ -206,13 +209,13 @@ private struct PlanDraft {
         }
     }
 
-    /// The deployment goes on without hooks and conditions that its revision could not keep. Its client says so when it
-    /// stores that revision.
+    /// The deployment goes on without hooks and conditions that its revision could not keep.
     private mutating func dropRefusedProcedures() {
         let procedures = plan.services.compactMap(\.procedure)
         guard procedures.contains(where: { !$0.isEmpty }) else { return }
         var history = RevisionHistory(ofStack: stack, in: tables, now: api.cluster.now())
         do { try api.keep(procedures, in: &history, ofStack: stack, in: tables) } catch {
+            procedureRefusal = error.message
             for index in plan.services.indices { plan.services[index].procedure = nil }
         }
     }

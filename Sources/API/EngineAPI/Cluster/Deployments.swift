@@ -64,7 +64,8 @@ extension EngineAPI {
         let seen = max(0, report.SeenEvents ?? 0)
         try await writeBesideLeader { tables in
             try DeploymentQueue(ofStack: stack, in: tables).accept(
-                claimed, seenEvents: seen, followsRollback: report.FollowsRollback == true, now: cluster.now())
+                claimed, seenEvents: seen, followsRollback: report.FollowsRollback == true,
+                continuing: report.ContinuesFrom, now: cluster.now())
         }
         let tables = try await managerTables()
         // The leader deletes the record of a stack without services as soon as it has succeeded.

@@ -89,7 +89,7 @@ extension EngineAPI {
         try await writeInSteps { tables, _ in
             var history = RevisionHistory(ofStack: name, in: tables, now: now)
             try keep(procedures, in: &history, ofStack: name, in: tables)
-            // A deployment sends its procedures at its end, and none when it saves the point of return.
+            // For 0.9.0: its client stores the files at the end of a deployment, together with the procedures.
             let own = deploymentID.flatMap { DeploymentID($0) }.flatMap { tables.deployments[$0] }
             if let own, own.stack == name, own.author.name == caller.author.name, !procedures.isEmpty,
                 own.events.contains(where: { $0.kind == .finished })
@@ -146,11 +146,11 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
-    /// Rolls back to revision `to`, by default `RevisionHistory.rollbackTarget`. With `forget`, later
-    /// revisions are deleted, so that a failed deployment cannot become a rollback target. With `own`, only the
-    /// changes of the request's deployment are undone.
+    /// Rolls back to revision `to`, by default `RevisionHistory.rollbackTarget`.
     fileprivate func stackRollback(_ name: String, _ exchange: Exchange) async throws -> Response {
         let asked = try exchange.revisionNumber("to")
+        // For 0.9.0: its client rolls a failed deployment back itself. `forget` deletes the later revisions, so that none
+        // becomes a rollback target, and `own` undoes only the changes of the request's deployment.
         let forgets = exchange.query.flag("forget")
         let now = cluster.now()
         let before = try await managerTables()
@@ -199,6 +199,7 @@ extension EngineAPI {
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
     }
 
+    // For 0.9.0: see `own`.
     private func deploymentToUndo(ofStack name: String, in tables: ClusterTables) throws(Failure) -> StoredDeployment {
         guard let deployment = try ownDeployment(in: tables), deployment.stack == name, deployment.turn == .held else {
             throw Failure(.failedPrecondition, "own: the request belongs to no deployment that has the turn of \(name)")

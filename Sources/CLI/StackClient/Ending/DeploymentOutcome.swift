@@ -5,7 +5,7 @@ package enum DeploymentOutcome {
     case succeeded
     /// Nothing is left to do: the stack is rolled back, or stays as it is.
     case failed(CommandFailure)
-    /// The client could not write the rollback, and leaves it to the leader.
+    /// The leader has not confirmed the rollback, and begins it once it misses the client.
     case rollbackDue(CommandFailure)
 
     package var failure: CommandFailure? {

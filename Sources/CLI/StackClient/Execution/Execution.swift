@@ -5,13 +5,7 @@ import DockerSchema
 import Primitives
 import SwarmClient
 
-/// Takes the steps of a plan: the ``LeaderExecutor``, or the ``ClientExecutor`` for managers that take no plan.
-protocol PlanExecutor {
-    /// Returns after the plan's last event.
-    mutating func run(_ execution: inout Execution, _ monitor: inout ExecutionMonitor) async throws
-}
-
-/// The client's replica of a plan's execution, whoever executes it: applies the events, and polls for the machine.
+/// The client's replica of the leader's execution of a plan: applies the events, and polls for the machine.
 struct Execution {
     private let plan: StackPlan
     private let engine: EngineClient
@@ -21,8 +15,6 @@ struct Execution {
     var journal: DeploymentJournal
     /// The managers' warnings, by the name of a service whose event is yet to come.
     var warnings: [String: [DaemonWarning]] = [:]
-    /// Whether the stack stays stopped. The leader knows that by itself.
-    var isStopped = false
     /// The last poll of the stack; nil if something has happened since.
     private(set) var look: StackSnapshot?
     /// The last poll of the former writers, likewise.
@@ -54,8 +46,6 @@ struct Execution {
         if event.kind == .written, step.action == .create {
             journal.created.append(StackObjects.Unused(kind: "services", id: id, name: name))
         }
-        // The client's own writes have noted their specs.
-        guard journal.requested[id] == nil else { return }
         let version = Docker.ObjectVersion(Index: event.earliestVersion)
         if let spec = step.spec, event.service != nil {
             let sent = machine.isPlain(name) ? spec.withoutStaticAddresses : spec
@@ -69,13 +59,13 @@ struct Execution {
     /// Asks the machine, and polls what it needs for its answer.
     ///
     /// - Throws: ``CommandFailure`` if another command has changed a service that was deployed before.
-    mutating func directive(
-        at now: Duration, shown: Set<TaskProblem.Origin> = [],
-        standing: @escaping (PlannedService, Bool) -> Observation.Standing = { _, _ in .due(isAsleep: false) }
-    ) async throws -> DeploymentMachine.Directive {
+    mutating func directive(at now: Duration, shown: Set<TaskProblem.Origin> = []) async throws
+        -> DeploymentMachine.Directive
+    {
         while true {
-            var seen = Observation(now: now, standing: standing)
-            (seen.date, seen.isStopped, seen.shownProblems) = (LocalTime.now, isStopped, shown)
+            var seen = Observation(now: now) { _, _ in .due(isAsleep: false) }
+            seen.date = LocalTime.now
+            seen.shownProblems = shown
             seen.image = { [objects] in objects.service(named: $0)?.Spec.TaskTemplate?.ContainerSpec?.Image }
             if let look { seen.facts = { [requested = journal.requested] in look.facts(ofService: $0, requested) } }
             if let writer { seen.formerWriter = { writer } }

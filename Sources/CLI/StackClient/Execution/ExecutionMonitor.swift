@@ -70,7 +70,7 @@ struct ExecutionMonitor {
     /// Prints the progress.
     ///
     /// - Throws: ``CommandFailure`` if the awaited tasks need something that only the user can give them.
-    mutating func show(_ reason: DeploymentMachine.Wait, _ run: inout Execution, isOfLeader: Bool) async throws {
+    mutating func show(_ reason: DeploymentMachine.Wait, _ run: inout Execution) async throws {
         defer { run.discardPolls() }
         switch reason {
         case .writer(let writer): printer.show(writer.progress, problems: [])
@@ -82,7 +82,7 @@ struct ExecutionMonitor {
                 "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
             guard var failure = await data.failure(among: tasks, engine) else { return }
             let service = job.Spec.Labels?[ServiceSpec.hookLabel] ?? name
-            if isOfLeader, !run.journal.scope.isOfCommit, policy.onFailure == nil {
+            if !run.journal.scope.isOfCommit, policy.onFailure == nil {
                 failure.isLeftToLeader = true
                 failure.message +=
                     "\nThe managers then go on with the deployment: `swarmctl stack wait \(plan.name)` tells its "

@@ -29,7 +29,7 @@ struct PayloadOrigins {
         return unused
     }
 
-    /// Labels the plan's objects whose names the daemon cannot check, because their hashes are salted or it is too old.
+    /// Labels the plan's objects whose names the daemon cannot check, because their hashes are salted.
     /// Earlier versions that 0.5.0 made get no label, because nothing tells them from objects made by hand.
     func record(in objects: inout StackObjects) async throws {
         for (kind, payloads) in [(StackObjects.PayloadKind.secrets, plan.secrets), (.configs, plan.configs)] {
@@ -63,13 +63,8 @@ struct PayloadOrigins {
         let unlabelled = payloads.filter { $0.Spec.Labels?[StackLabels.content] == nil }
         guard unlabelled.contains(where: { VersionedName($0.Spec.Name ?? "") != nil }) else { return unlabelled }
         let query = try EngineClient.filters([EngineClient.stackFilter(plan.name), ("named-by-content", "true")])
-        do {
-            let proven = Set(try await engine.get([kind.rawValue], query, as: [Docker.Payload].self).map(\.ID))
-            return unlabelled.filter { !proven.contains($0.ID) }
-        } catch let failure as CommandFailure where failure.httpStatus == 400 {
-            // Daemons before 0.6.0 lack the filter.
-            return unlabelled
-        }
+        let proven = Set(try await engine.get([kind.rawValue], query, as: [Docker.Payload].self).map(\.ID))
+        return unlabelled.filter { !proven.contains($0.ID) }
     }
 }
 

@@ -43,7 +43,7 @@ struct FormerState {
             facts = look.facts(look.requested)
             if policy.deploysEditedFiles { edits = await EditedBinds(of: plan, look, engine) }
         } catch let failure as CommandFailure where failure.isBlockedByProxy {
-            // A preview and `--detach` work through a proxy that passes no tasks.
+            // A preview works through a proxy that passes no tasks.
         }
         if plan.rollsBack { failing = failures }
     }

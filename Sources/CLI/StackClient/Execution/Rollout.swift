@@ -4,8 +4,8 @@ import Deploying
 import DockerSchema
 import SwarmClient
 
-/// The last phase of a deployment: writes networks, secrets and configs, has a ``PlanExecutor`` write the services that
-/// use them, and watches the tasks.
+/// The last phase of a deployment: writes networks, secrets and configs, has the leader write the services that use
+/// them, and watches the tasks.
 struct Rollout {
     private let deployment: PreparedDeployment
     private let engine: EngineClient
@@ -18,8 +18,8 @@ struct Rollout {
     private var wait: Waiting { deployment.policy.wait }
     private var recorder: DeploymentRecorder { reporter.recorder }
     private var notices: RolloutNotices { RolloutNotices(plan: plan, engine: engine) }
-    private var ending: ClientEnding {
-        ClientEnding(plan: plan, policy: deployment.policy, objects: objects, engine: engine, reporter: reporter)
+    private var verdict: DeploymentVerdict {
+        DeploymentVerdict(plan: plan, policy: deployment.policy, objects: objects, engine: engine, reporter: reporter)
     }
 
     init(
@@ -37,7 +37,9 @@ struct Rollout {
         do {
             let (steps, monitor) = try await apply(&journal)
             if deployment.policy.removesKeptFiles { try await engine.removeCurrentFiles(ofStack: plan.name) }
-            if !journal.rollsBack { try await ending.finish(&journal) }
+            // For 0.9.0: its leader neither stores the revision nor prunes objects while it executes a plan.
+            let isUnpruned: Bool = !steps.surplusObjects.isEmpty
+            if !journal.rollsBack { await verdict.saveRevision(journal) }
             recorder.enter(.watching)
             recorder.mark(.watch, "", .running)
             recorder.releaseTurn()
@@ -45,7 +47,7 @@ struct Rollout {
                 try await watch(steps, after: monitor, &journal, since: beginning)
                 await notices.reportFolders(besides: deployment.knownFolders, of: journal.attempted, reporter)
                 recorder.mark(.watch, "", .done)
-                if journal.rollsBack { try await ending.finish(&journal) }
+                if journal.rollsBack || isUnpruned { try await verdict.keep() }
             }
             if !wait.detach { await notices.reportShortfalls() }
             await notices.reportUnsavedData()
@@ -57,7 +59,7 @@ struct Rollout {
             {
                 await notices.reportFolders(besides: deployment.knownFolders, of: journal.attempted, reporter)
             }
-            return await ending.outcome(of: error, &journal)
+            return await verdict.outcome(of: error, &journal)
         }
     }
 
@@ -88,7 +90,7 @@ struct Rollout {
         }
     }
 
-    /// Has the leader execute the steps. If the cluster takes no plan, this client does.
+    /// Has the leader execute the steps.
     private mutating func execute(_ steps: DeploymentPlan, _ journal: inout DeploymentJournal) async throws
         -> ExecutionMonitor
     {
@@ -98,10 +100,7 @@ struct Rollout {
             monitor.end()
             (objects, journal, binds) = (execution.objects, execution.journal, monitor.binds)
         }
-        let leader = try await LeaderExecutor.submitting(steps, of: deployment, objects, engine, reporter)
-        var executor: any PlanExecutor =
-            if let leader { leader } else { ClientExecutor(deployment: deployment, engine: engine, reporter: reporter) }
-        try await executor.run(&execution, &monitor)
+        try await SubmittedPlan.submit(steps, of: deployment, objects, engine, reporter).run(&execution, &monitor)
         return monitor
     }
 
@@ -111,7 +110,7 @@ struct Rollout {
         since beginning: ContinuousClock.Instant
     ) async throws {
         // The wait's own requests report a daemon that is away, and a deployment that has ended.
-        try? await recorder.report()
+        _ = try? await recorder.report()
         journal.adopt(recorder.view)
         let scope = journal.scope
         if scope.isOfCommit {

@@ -32,7 +32,7 @@ struct RolloutPlanner {
         result.sharers = deployment.review.sharers.sorted().compactMap { ServiceID($0) }
         result.startsEmpty = policy.overrides.newVolumes
         if plan.rollsBack { result.createdObjects = journal.created.compactMap(\.key) }
-        if policy.prunes, reporter.recorder.view != nil {
+        if policy.prunes {
             let origins = PayloadOrigins(plan: plan, engine: engine)
             result.surplusObjects = try await origins.withoutHandmade(objects.unplanned(plan), among: objects)
                 .compactMap(\.key)
@@ -72,10 +72,10 @@ struct RolloutPlanner {
     ///
     /// - Parameter countsDetached: false takes `--detach` for a success, as its exit code was.
     private func unprovenServices(countsDetached: Bool) async throws -> [String] {
-        guard let own = reporter.recorder.view?.ID else { return [] }
         let records = try await engine.get(["stacks", plan.name, "deployments"], as: [DeploymentView].self)
-        let failed = records.filter { $0.ID != own }.prefix { record in
-            let isAccepted = !countsDetached && record.client == .detached && record.cause != .cancelled
+        let failed = records.filter { $0.ID != reporter.recorder.id }.prefix { record in
+            let isAccepted =
+                !countsDetached && record.client == .detached && record.cause != .cancelled && !record.RolledBack
             return !isAccepted && (!record.isFinished || record.cause != nil)
         }
         // The record of the first failure may have expired.

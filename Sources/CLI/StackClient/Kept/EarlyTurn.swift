@@ -38,14 +38,15 @@ package struct EarlyTurn {
 
     /// A deployment releases the turn while it watches its tasks, and would fail if this one replaced them.
     private func awaitEarlierCommands(_ wait: Waiting) async throws {
-        try await recorder.report()
-        guard let own = recorder.view else { return }
+        let own: DeploymentView = try await recorder.report()
         var printer = ProgressPrinter(isQuiet: wait.quiet, to: engine.output)
         defer { printer.end() }
         var awaited: (id: String, since: ContinuousClock.Instant)?
         while true {
             let earlier = try await engine.deployments(ofStack: own.Stack).drop { $0.ID != own.ID }.dropFirst()
-            guard let oldest = earlier.last(where: { !$0.isFinished && $0.client == .attached }) else { return }
+            guard let oldest = earlier.last(where: { !$0.isFinished && $0.client == .attached || $0.isEnding }) else {
+                return
+            }
             if awaited?.id != oldest.ID { awaited = (oldest.ID, .now) }
             if let awaited, .now - awaited.since >= min(Self.watchTimeout, wait.limit ?? Self.watchTimeout) { return }
             printer.show("Waiting for deployment \(oldest.ID) of stack \(own.Stack), by \(oldest.Author)", problems: [])

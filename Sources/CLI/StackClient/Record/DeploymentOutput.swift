@@ -10,7 +10,7 @@ package import SwarmClient
 extension EngineClient {
     /// Newest first.
     package func deployments(ofStack name: String, id: String? = nil) async throws -> [DeploymentView] {
-        try await newer { try await get(["stacks", name, "deployments"], id.map { [("id", $0)] } ?? []) }
+        try await get(["stacks", name, "deployments"], id.map { [("id", $0)] } ?? [])
     }
 
     /// The last output of the services that a failed deployment's error names, also of removed ones. Empty if its client
@@ -40,6 +40,8 @@ extension EngineClient {
                 logs[service, default: []].append("  " + TerminalText.withoutColors(text))
             }
         }
+        // A client's verdict has them too.
+        logs = logs.filter { _, lines in !lines.contains { error.contains("\n  " + $0) } }
         var lines: [String] = []
         for service in logs.keys.sorted().prefix(WaitLimits.namedTasks) {
             lines += ["", "The last lines of \(service):"]

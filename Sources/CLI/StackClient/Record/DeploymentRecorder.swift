@@ -24,8 +24,6 @@ struct DeploymentEnded: Error, CustomStringConvertible {
 }
 
 /// Keeps a deployment's record in the cluster up to date, and takes and releases the stack's turn.
-///
-/// If the daemon, a node or a proxy does not know deployments, it does nothing, and the deployment runs without a turn.
 package final class DeploymentRecorder: CommandRecord {
     typealias Step = StoredDeployment.Step
 
@@ -33,9 +31,11 @@ package final class DeploymentRecorder: CommandRecord {
     static var current: DeploymentRecorder? { EngineClient.record as? DeploymentRecorder }
 
     private enum Standing {
-        case unsent, unsupported
+        case unsent
         case stored(DeploymentView)
         case ended(DeploymentView)
+        /// The leader has the client's verdict. Later requests belong to no deployment.
+        case handedOver(DeploymentView)
         /// The process is about to exit for a signal.
         case interrupted
     }
@@ -50,6 +50,8 @@ package final class DeploymentRecorder: CommandRecord {
         /// Whether another deployment may have had the turn since this one last took it.
         var hasYielded = false
         var secrets: [String] = []
+        /// See ``DeploymentReport/ContinuesFrom``.
+        var continuedRevision: UInt64?
         /// How many events of its plan the draft has.
         var events = 0
         /// Reports are sent one after the other.
@@ -72,16 +74,15 @@ package final class DeploymentRecorder: CommandRecord {
         state = Mutex(State(draft: draft))
     }
 
-    /// The cluster's last answer; nil without a record.
+    var id: String { state.withLock { $0.draft.id.description } }
+
+    /// The cluster's last answer; nil before the first report.
     package var view: DeploymentView? {
         switch state.withLock({ $0.standing }) {
-        case .stored(let view), .ended(let view): view
-        case .unsent, .unsupported, .interrupted: nil
+        case .stored(let view), .ended(let view), .handedOver(let view): view
+        case .unsent, .interrupted: nil
         }
     }
-
-    /// Whether a newer deployment has changed the service, which this one must not overwrite or remove.
-    func isOvertaken(_ service: String) -> Bool { view?.Overtaken.contains(service) == true }
 
     // MARK: Notes for the next report
 
@@ -95,6 +96,8 @@ package final class DeploymentRecorder: CommandRecord {
     func describe(timeout: Duration?, secrets: [String]) {
         state.withLock { ($0.draft.timeout, $0.secrets) = (timeout, secrets) }
     }
+
+    func continueAttempt(from revision: UInt64?) { state.withLock { $0.continuedRevision = revision } }
 
     func plan(_ steps: [Step]) { state.withLock { $0.draft.steps += steps } }
 
@@ -155,8 +158,8 @@ package final class DeploymentRecorder: CommandRecord {
         var first: DeploymentView.Holder?
         state.withLock { $0.wantsTurn = true }
         while !state.withLock({ $0.holdsTurn }) {
-            try await report()
-            guard let view, !view.hasTurn else { break }
+            let view: DeploymentView = try await report()
+            if view.hasTurn { break }
             if let ahead = view.Ahead {
                 printer.show(ahead.progress(ofStack: view.Stack), problems: [])
                 first = first ?? ahead
@@ -180,14 +183,18 @@ package final class DeploymentRecorder: CommandRecord {
     /// Stores the record with all notes so far.
     ///
     /// - Throws: ``DeploymentEnded``, or the failure of the request.
-    func report() async throws {
-        // A report can be repeated, like a read.
-        if let restart = engine.restart {
-            try await restart.outlast(isRead: true) { try await enqueueReport() }
-        } else {
-            try await enqueueReport()
-        }
+    @discardableResult
+    func report() async throws -> DeploymentView {
+        try await deliver()
         _ = try await header()
+        guard let view else { throw CancellationError() }
+        return view
+    }
+
+    private func deliver() async throws {
+        guard let restart = engine.restart else { return try await enqueueReport() }
+        // A report can be repeated, like a read.
+        try await restart.outlast(isRead: true) { try await enqueueReport() }
     }
 
     /// The header for a request of this deployment. Never returns once a signal is ending the process.
@@ -196,7 +203,7 @@ package final class DeploymentRecorder: CommandRecord {
     package func header() async throws -> (String, String)? {
         while true {
             switch state.withLock({ $0.standing }) {
-            case .unsent, .unsupported: return nil
+            case .unsent, .handedOver: return nil
             case .stored(let view): return (DeploymentReport.header, view.ID)
             case .ended(let view): throw DeploymentEnded(view: view)
             case .interrupted: try await Task.sleep(for: DeploymentLimits.renewalInterval)
@@ -221,8 +228,8 @@ package final class DeploymentRecorder: CommandRecord {
     private func send() async throws -> DeploymentView? {
         let next = state.withLock { state -> (stack: String, report: DeploymentReport)? in
             switch state.standing {
-            case .unsupported, .ended: return nil
-            case .unsent, .stored: break
+            case .ended: return nil
+            case .unsent, .stored, .handedOver: break
             case .interrupted:
                 (state.draft.phase, state.draft.cause) = (.failed, Cause(DeploymentCause.cancelled))
                 state.draft.message = "its client was interrupted"
@@ -233,7 +240,8 @@ package final class DeploymentRecorder: CommandRecord {
             if !state.wantsTurn { state.loseTurn() }
             state.draft.clip()
             var report = DeploymentReport(state.draft)
-            (report.SeenEvents, report.FollowsRollback) = (state.events, true)
+            report.SeenEvents = state.events
+            report.ContinuesFrom = state.continuedRevision
             return (state.draft.stack, report)
         }
         guard let sent = next else { return nil }
@@ -245,15 +253,13 @@ package final class DeploymentRecorder: CommandRecord {
             let view = try await engine.decoded(response, as: DeploymentView.self)
             note(view)
             return view
-        } catch let failure as CommandFailure where view == nil && failure.lacksDeployments {
-            state.withLock { if case .unsent = $0.standing { $0.standing = .unsupported } }
-            return nil
-        }
+        } catch let failure as CommandFailure where failure.isBlockedByProxy { throw failure.ofBlockedDeployment }
     }
 
     func note(_ view: DeploymentView) {
         state.withLock { state in
             if case .interrupted = state.standing { return }
+            if case .handedOver = state.standing { return }
             // A client that returns goes on with a deployment that the leader has ended without it.
             let mayGoOn = view.client == .silent && view.cause != .superseded
             let isOver = view.isFinished && !mayGoOn || view.client == .detached
@@ -271,25 +277,42 @@ package final class DeploymentRecorder: CommandRecord {
 
     // MARK: The end
 
-    /// Stops the leader's execution of the plan. The view then has its last events.
-    func stop(after failure: CommandFailure) async throws {
+    func note(_ failure: CommandFailure) {
         state.withLock { state in
             state.draft.cause = Cause(failure.deploymentCause)
             state.draft.message = Self.masked(failure.wholeMessage, state.secrets)
         }
+    }
+
+    /// Stops the leader's execution of the plan. The view then has its last events.
+    func stop(after failure: CommandFailure) async throws {
+        note(failure)
         try await report()
     }
 
-    /// Notes why the deployment is rolled back, for the leader if this client vanishes meanwhile.
+    /// Notes why the deployment is to be rolled back.
     func beginRollback(after failure: CommandFailure) {
         for step in state.withLock({ $0.draft.steps }) where step.state == .running {
             mark(step.kind, step.subject, .failed)
         }
-        state.withLock { state in
-            (state.draft.phase, state.draft.cause) = (.rollingBack, Cause(failure.deploymentCause))
-            state.draft.message = Self.masked(failure.wholeMessage, state.secrets)
-        }
+        enter(.rollingBack)
+        note(failure)
         mark(.rollback, "", .running)
+    }
+
+    /// Leaves the ending to the leader, with the verdict that the notes have. A rollback keeps its turn.
+    func handOver() async throws -> DeploymentView {
+        state.withLock { $0.draft.client = .detached }
+        try await deliver()
+        stopRenewals()
+        return try state.withLock { state in
+            switch state.standing {
+            case .stored(let view), .ended(let view), .handedOver(let view):
+                state.standing = .handedOver(view)
+                return view
+            case .unsent, .interrupted: throw CancellationError()
+            }
+        }
     }
 
     func noteRolledBack() { state.withLock { $0.draft.isRolledBack = true } }
@@ -305,12 +328,14 @@ package final class DeploymentRecorder: CommandRecord {
         // The daemon is out of reach, or has not even taken the first report.
         if failure?.disconnection != nil || failure?.isLeftToLeader == true { return }
         if view == nil && state.withLock({ $0.start != nil }) { return }
+        if case .handedOver = state.withLock({ $0.standing }) {
+            if failure == nil { await reportLateWarnings() }
+            return
+        }
         state.withLock { state in
             state.wantsTurn = false
-            if detaches || isRollbackDue && state.draft.phase == .rollingBack {
-                state.draft.client = .detached
-                return
-            }
+            if detaches || isRollbackDue && state.draft.phase == .rollingBack { state.draft.client = .detached }
+            if state.draft.client == .detached { return }
             state.draft.phase = failure == nil ? .succeeded : .failed
             state.draft.cause = failure.map { Cause($0.deploymentCause) }
             state.draft.message = Self.masked(failure?.wholeMessage ?? "", state.secrets)
@@ -318,6 +343,13 @@ package final class DeploymentRecorder: CommandRecord {
         do { try await enqueueReport() } catch {
             if failure == nil { engine.output.warning("the deployment's outcome is not recorded yet: \(error)") }
         }
+    }
+
+    /// Adds the warnings about routes and backups, which follow the leader's ending. They are printed in any case.
+    private func reportLateWarnings() async {
+        guard state.withLock({ !$0.draft.warnings.isEmpty }) else { return }
+        enter(.succeeded)
+        try? await enqueueReport()
     }
 
     private func stopRenewals() { state.withLock { $0.renewals }?.cancel() }
@@ -331,7 +363,7 @@ package final class DeploymentRecorder: CommandRecord {
             switch state.standing {
             case .unsent: return state.start != nil
             case .stored: return true
-            case .unsupported, .ended, .interrupted: return false
+            case .ended, .handedOver, .interrupted: return false
             }
         }
         stopRenewals()
@@ -351,9 +383,16 @@ extension CommandFailure {
             ?? CommandFailure("\(error)")
     }
 
-    /// Whether deployments were refused by an older daemon, for an older node, or by a proxy. A user without rights
-    /// learns more from the refusals of the deployment's own requests.
+    /// Whether an optional request was refused: for a lack of rights, by a proxy, or by a daemon without that route.
     package var lacksDeployments: Bool { [400, 401, 403, 404, 405, 501].contains(httpStatus) }
+
+    var ofBlockedDeployment: CommandFailure {
+        var failure: CommandFailure = self
+        failure.message =
+            "nothing was deployed, because a proxy blocks the routes below /stacks, which a deployment needs: "
+            + "let them pass, or connect to the daemon as a user who may deploy only this stack"
+        return failure
+    }
 
     package var deploymentCause: DeploymentCause {
         if isOvertaken { return .superseded }

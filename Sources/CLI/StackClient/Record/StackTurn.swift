@@ -14,29 +14,17 @@ struct StackTurn {
     private var recorder: DeploymentRecorder { reporter.recorder }
 
     /// Announces the steps, and waits for the first turn.
-    ///
-    /// - Returns: the plan, without its rollback if nobody would stay to carry that out.
-    func take(_ journal: inout DeploymentJournal) async throws -> StackPlan {
-        var plan = plan
+    func take(_ journal: inout DeploymentJournal) async throws {
         recorder.describe(timeout: wait.limit, secrets: plan.secretTexts)
         recorder.plan(plan.services.map { DeploymentRecorder.Step(.service, $0.spec.name) })
         try await recorder.takeTurn(wait)
-        if plan.rollsBack, wait.detach, recorder.view == nil {
-            (plan.rollsBack, journal.rollsBack) = (false, false)
-            engine.output.warning(
-                "with --detach, a failure is not rolled back, as the managers keep no record of this deployment")
-        }
-        journal.begin(with: recorder.view)
+        journal.adopt(recorder.view)
         try await removeWithdrawnRivals()
-        return plan
     }
 
     /// Takes the turn back after a wait, and learns what other deployments have done meanwhile.
-    ///
-    /// - Returns: whether another one may have written.
-    @discardableResult
-    func retake(_ objects: inout StackObjects, _ journal: inout DeploymentJournal) async throws -> Bool {
-        guard try await recorder.takeTurn(wait), recorder.view != nil else { return false }
+    func retake(_ objects: inout StackObjects, _ journal: inout DeploymentJournal) async throws {
+        guard try await recorder.takeTurn(wait) else { return }
         let known = Set(objects.services.map(\.ID))
         let planned = Set(plan.services.map(\.spec.name))
         // A service that was added since is not this deployment's to prune.
@@ -44,11 +32,10 @@ struct StackTurn {
             .filter { known.contains($0.ID) || planned.contains($0.Spec.Name ?? "") }
         journal.adopt(recorder.view)
         // The rollback returns to the stack as the first change finds it.
-        if recorder.view?.ReturnTo == nil, !journal.isContinuation, case .revision = journal.returnPoint {
-            journal.returnPoint = .unsaved
+        if recorder.view?.ReturnTo == nil, journal.returnPoint != nil {
+            journal.returnPoint = nil
             try await journal.saveReturnPoint(engine)
         }
-        return true
     }
 
     /// Removes the services that a failed deployment has left, if the files give their ports or hosts to others, or

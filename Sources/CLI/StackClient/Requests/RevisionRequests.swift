@@ -9,18 +9,10 @@ extension EngineClient {
         try await post(["stacks", name, "revisions"], as: Docker.RevisionNumber.self).Number
     }
 
-    /// - Parameters:
-    ///   - number: nil for the latest revision that differs from the current state.
-    ///   - forgets: whether to delete the later revisions.
-    ///   - isOwn: whether only the changes of the current deployment are undone.
+    /// - Parameter number: nil for the latest revision that differs from the current state.
     /// - Returns: the number of the restored revision.
-    package func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false, isOwn: Bool = false)
-        async throws
-        -> UInt64
-    {
-        var query = number.map { [("to", String($0))] } ?? []
-        if forgets { query.append(("forget", "1")) }
-        if isOwn { query.append(("own", "1")) }
+    package func rollBackStack(_ name: String, to number: UInt64?) async throws -> UInt64 {
+        let query = number.map { [("to", String($0))] } ?? []
         return try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self).Number
     }
 

@@ -3,17 +3,6 @@ package import SwarmClient
 
 /// Keeps a renamed service from running next to its former self on the same volume, in rollbacks.
 extension EngineClient {
-    /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
-    /// rollback would start the new writers while these still stop.
-    func removeWriters(ofStack name: String, beforeReturningTo number: UInt64, _ wait: Waiting) async throws {
-        guard number > 0, let back = try await succession(ofStack: name, returningTo: number) else { return }
-        for id in Set(back.volumes.handovers.map(\.former.ID)).sorted() {
-            try await removeKeepingHistory(service: id)
-        }
-        // Giving up here would leave the stack without either service.
-        try await back.volumes.awaitFormerWriters(self, wait, addsGracePeriod: true)
-    }
-
     /// - Parameter number: nil for the revision that the managers choose.
     /// - Returns: nil if there is no such revision, which the rollback itself reports.
     func succession(

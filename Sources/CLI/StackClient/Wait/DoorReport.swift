@@ -110,7 +110,7 @@ extension EngineClient {
     package static let doorPath = ["swarm", "http"]
 
     package func doorReport() async throws -> DoorReport {
-        DoorReport(status: try await newer { try await get(EngineClient.doorPath, as: Docker.HTTPStatus.self) })
+        DoorReport(status: try await get(EngineClient.doorPath, as: Docker.HTTPStatus.self))
     }
 
     /// The URLs at which the front door serves these services.

@@ -19,22 +19,20 @@ extension EngineClient {
     }
 
     /// Prints the end of what a hook that has passed has written.
-    ///
-    /// - Parameter isRemoved: whether its job is gone, so that only daemons since 0.7.0 have the log.
-    package func showOutput(ofHook event: DeploymentEvent, inStack stack: String, isRemoved: Bool = true) async {
+    package func showOutput(ofHook event: DeploymentEvent, inStack stack: String) async {
         guard event.kind == .hookEnded, let id = event.service?.description else { return }
         let count = CommandLimits.passedHookLines
-        var query = [("stdout", "1"), ("stderr", "1"), ("tail", String(count + 1))]
-        if isRemoved { query += [("stack", stack), ("service", id), ("kept", "tasks")] }
+        let query: [(String, String)] = [
+            ("stdout", "1"), ("stderr", "1"), ("tail", String(count + 1)), ("stack", stack), ("service", id),
+            ("kept", "tasks"),
+        ]
         do {
-            let path = isRemoved ? ["swarm", "logs"] : ["services", id, "logs"]
-            let response = try await answer("GET", path, query, within: CommandLimits.nodeAnswerSeconds)
-            if isRemoved, !response.headers.contains(name: KeptLogSelection.header) { return }
+            let response = try await answer("GET", ["swarm", "logs"], query, within: CommandLimits.nodeAnswerSeconds)
             let lines = try await lines(of: response, count + 1, isRaw: false)
             if lines.count > count { output.line("  … `swarmctl stack logs \(stack)` has the earlier lines") }
             for line in lines.suffix(count) { output.line("  " + line) }
-        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
-            // An older daemon knows no stack without services, and a proxy may pass no logs.
+        } catch let failure as CommandFailure where failure.isBlockedByProxy {
+            // A proxy may pass no logs.
         } catch { output.warning("the log of x-pre-deploy cannot be read: \(error)") }
     }
 

@@ -210,7 +210,6 @@ public enum DeploymentLimits {
 
     public static let steps = 1000
     public static let changedServices = 2000
-    /// The client executes a larger plan itself.
     public static let plannedServices = 1000
     public static let plannedObjects = 5000
     public static let planRequestBytes = 16 << 20

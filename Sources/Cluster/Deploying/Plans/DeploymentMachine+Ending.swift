@@ -3,8 +3,8 @@ public import ClusterModel
 extension DeploymentMachine {
     /// Ends a deployment: prunes and stores the stack's revision, or rolls back.
     ///
-    /// A client that stays is its shell, and otherwise the leader. A step that is repeated finds nothing to do, so the
-    /// leader begins at the first one for each transaction, wherever a client or another leader has stopped.
+    /// A step that is repeated finds nothing to do, so the leader begins at the first one for each transaction, wherever
+    /// another leader has stopped.
     public struct Ending: Sendable {
         public enum Verdict: Hashable, Sendable {
             /// The services work, or they are all written and no failure would undo them.
@@ -33,27 +33,17 @@ extension DeploymentMachine {
         public enum Obstacle: Hashable, Sendable {
             /// A rollback would undo another deployment too.
             case rival
-            /// The managers would refuse it again.
             case refusal
-            case timeout
-            case other
         }
 
         public enum Outcome: Hashable, Sendable {
             /// The stack stays as the deployment has left it.
             case kept
-            /// Likewise, and another deployment has kept the turn that pruning needs.
-            case unpruned
             /// The deployment has failed after all, and needs an ending for that verdict.
             case pruningFailed
             /// Nothing was undone because of another deployment.
             case yielded
-            /// Nothing was undone, and the rollback is left to the leader.
-            case unclaimed
-            /// `isDue`: the leader has to try again.
-            case rollbackFailed(isDue: Bool)
-            /// The former specs are written, and their tasks are late.
-            case restoring
+            case rollbackFailed
             case rolledBack
         }
 
@@ -84,12 +74,9 @@ extension DeploymentMachine {
             guard let obstacle else { return }
             steps = []
             switch step {
-            case .pruneServices where obstacle == .timeout: (steps, outcome) = ([.storeRevision], .unpruned)
             case .pruneServices, .storeRevision, .pruneObjects: outcome = .pruningFailed
-            case .claimRollback: outcome = obstacle == .rival ? .yielded : .unclaimed
-            case .stopWriters, .restoreServices: outcome = .rollbackFailed(isDue: obstacle != .refusal)
-            case .awaitServices where obstacle == .timeout: outcome = .restoring
-            case .awaitServices, .removeCreatedObjects: outcome = .rollbackFailed(isDue: false)
+            case .claimRollback, .stopWriters, .restoreServices, .awaitServices, .removeCreatedObjects:
+                outcome = obstacle == .rival ? .yielded : .rollbackFailed
             }
         }
     }

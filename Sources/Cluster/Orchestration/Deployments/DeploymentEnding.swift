@@ -3,8 +3,8 @@ import ClusterState
 import Deploying
 import Primitives
 
-/// The leader's shell of the ``DeploymentMachine/Ending``, for a deployment that has neither a client nor a plan left to
-/// execute. One that has written all services is watched first.
+/// The shell of the ``DeploymentMachine/Ending``, for a deployment whose client has detached or is gone, and whose plan
+/// is executed. One that has written all services is watched first, unless its client has left a verdict.
 ///
 /// Each step is one transaction, which also writes the deployment. It is admitted by ``AuthorRights``.
 struct DeploymentEnding {
@@ -51,6 +51,7 @@ struct DeploymentEnding {
             let job = last.kind == .hookFailed ? last.service.flatMap { tables.services[$0] } : nil
             return end(cause, last.detail, random: &random)
                 + (job.map { [.delete(.service($0.id), version: nil)] } ?? [])
+        case .watching where deployment.standsByVerdict: return end(nil, deployment.message, random: &random)
         case .watching:
             switch verdict() {
             case .waiting: return []
@@ -86,14 +87,14 @@ struct DeploymentEnding {
         }
         var ended = deployment
         switch ending.outcome {
-        case .kept, .unpruned: if isClaimed { text += "\nIt had changed no service." }
+        case .kept: if isClaimed { text += "\nIt had changed no service." }
         case .pruningFailed: return end(.refused, reason, random: &random)
         case .yielded:
             if cause != .superseded {
                 text += "\nNothing was rolled back, as that would undo the other deployment too."
             }
-        case .unclaimed, .rollbackFailed: text += "\nThe rollback failed: \(reason)"
-        case .restoring, .rolledBack:
+        case .rollbackFailed: text += "\nThe rollback failed: \(reason)"
+        case .rolledBack:
             ended.isRolledBack = true
             let whole =
                 deployment.endsProbation
@@ -101,7 +102,7 @@ struct DeploymentEnding {
             text += "\n" + (ended.partialRollback(in: tables) ?? whole)
         }
         if isClaimed { (ended.client, ended.isRolledBack) = (.detached, ending.outcome == .rolledBack) }
-        ended.finish(cause, text, now: now)
+        ended.finish(cause ?? deployment.cause?.kind(DeploymentCause.self), text, now: now)
         return PlanCleanup(deployment: deployment, tables: tables, now: now)
             .transaction(ending: ended, with: closing.changes, removing: closing.objects, random: &random)
     }
@@ -140,23 +141,26 @@ struct DeploymentEnding {
             let elapsed = now - deployment.meta.createdAt
             (next.steps[index].state, next.steps[index].began, next.steps[index].ended) = (.done, elapsed, elapsed)
             next.client = .detached
+            next.log.append("Removing service \(step.subject)")
+            next.clip()
             do {
-                let removal = Change.delete(.service(service.id), version: service.meta.version)
-                return .write(try rights.transaction(try rights.admitted([removal]), [.update(next)], random: &random))
+                let removal = try rights.admitted([.delete(.service(service.id), version: service.meta.version)])
+                // A client has stored the return point, so a refusal of the next removal can undo this one.
+                if deployment.standsByVerdict { try queue.record(removal, in: &next) }
+                return .write(try rights.transaction(removal, [.update(next)], random: &random))
             } catch { throw Failure(error.code, "service \(step.subject) was not removed: \(error.message)") }
         }
         return .done
     }
 
-    /// The changes that store the deployed stack as a revision, with its hooks. A client that detaches has done that, and
-    /// a newer deployment may be in the middle of its changes.
+    /// The changes that store the deployed stack as a revision. A plan without a rollback has done that, and a newer
+    /// deployment may be in the middle of its changes by the end of the leader's own watch.
     private func outcome(random: inout SeededRandom) -> [Change] {
+        // For 0.9.0: its leader executes a plan without storing the revision.
         let isDue = deployment.rollsBack || deployment.client == .silent || deployment.retries != nil
-        guard isDue, queue.newer(than: deployment).isEmpty, queue.ahead(of: deployment) == nil else { return [] }
-        var history = RevisionHistory(ofStack: deployment.stack, in: tables, now: now)
-        history.keep(tables.plan(of: deployment)?.services.compactMap(\.procedure) ?? [])
-        history.keepFiles(of: deployment, in: tables)
-        return history.changes(in: tables) { RevisionID(using: &random) }
+        let isAlone = queue.newer(than: deployment).isEmpty && queue.ahead(of: deployment) == nil
+        guard isDue, isAlone || deployment.standsByVerdict else { return [] }
+        return tables.revisionChanges(after: deployment, now: now, random: &random)
     }
 
     // MARK: Failure
@@ -219,9 +223,23 @@ struct DeploymentEnding {
         }
         let (services, history) = try DeploymentUndo.changes(
             undoing: undo.undone, in: tables, now: now, random: &random)
+        if let marks = failureMarks(before: services, random: &random) { return .write(marks) }
         let forgets = services.isEmpty && !(undo.isOpen && deployment.isRolledBack)
         return try write(
             services.map(undo.demandingProof), history: forgets ? history : [], undo.record, random: &random)
+    }
+
+    /// The next transaction that stores whether a version has failed, before the rollback erases the evidence.
+    private func failureMarks(before changes: [Change], random: inout SeededRandom) -> [Change]? {
+        for id in changes.compactMap(\.serviceWithNewSpec?.id) {
+            guard let service = tables.services[id] else { continue }
+            let outcome = VersionOutcome(of: service, in: tables, now: now, isReplaced: true)
+            let marks = RevisionHistory.changes(recording: outcome, of: service, in: tables) {
+                RevisionID(using: &random)
+            }
+            if !marks.isEmpty { return StackRollback.steps(services: [], history: marks, in: tables).first }
+        }
+        return nil
     }
 
     /// Other deployments may write during this wait.
@@ -267,5 +285,23 @@ struct DeploymentEnding {
     private var stoppingTasks: [ClusterTask] {
         tables.servicesWithTasks.filter { tables.services[$0] == nil }.sorted().flatMap(tables.tasks(of:))
             .filter { !$0.isGone && $0.nodeID.flatMap { tables.nodes[$0] }?.status.state == .ready }
+    }
+}
+
+extension StoredDeployment {
+    /// Whether its client has watched the services, and found that they stay. It then has a cause only if services that
+    /// it has not changed still fail.
+    fileprivate var standsByVerdict: Bool {
+        phase == .watching && (cause != nil || steps.contains { $0.kind == .watch && $0.state == .done })
+    }
+}
+
+extension ClusterTables {
+    /// The changes that store the stack as a revision, with the hooks and files of the deployment.
+    func revisionChanges(after deployment: StoredDeployment, now: Timestamp, random: inout SeededRandom) -> [Change] {
+        var history = RevisionHistory(ofStack: deployment.stack, in: self, now: now)
+        history.keep(plan(of: deployment)?.services.compactMap(\.procedure) ?? [])
+        history.keepFiles(of: deployment, in: self)
+        return history.changes(in: self) { RevisionID(using: &random) }
     }
 }

@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Executes the plans of deployments, ends the deployments whose client is gone, and trims their history.
+/// Executes the plans of deployments, ends those whose client has detached or is gone, and trims their history.
 ///
 /// Silence is measured on this leader's clock, from the last renewal that it has seen. So no clocks are compared, and a
 /// new leader gives each client its whole time again.
@@ -135,9 +135,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
         let expired = expired(among: all, tables, now: now)
         for old in expired where !batch.isFull {
             let entry = HistoryEntry(old)
-            if tables.history[entry.id] == nil {
-                batch.add(.create(.history(entry)))
-            }
+            if tables.history[entry.id] == nil { batch.add(.create(.history(entry))) }
             batch.add(.delete(.deployment(old.id), version: old.meta.version))
         }
         for deployment in all where deployment.isFinished && !batch.isFull {

@@ -44,19 +44,23 @@ public struct DeploymentQueue: Sendable {
     ///     the execution of its plan.
     ///   - seenEvents: how many of the leader's events the client has read.
     ///   - followsRollback: whether the client waits for a rollback that the leader takes over.
+    ///   - revision: the return point of an interrupted attempt, which the deployment continues.
     /// - Throws: ``Failure`` if the deployment is another author's, or the author has too many.
-    public func accept(_ report: StoredDeployment, seenEvents: Int = 0, followsRollback: Bool = false, now: Timestamp)
-        throws(Failure) -> [Change]
-    {
+    public func accept(
+        _ report: StoredDeployment, seenEvents: Int = 0, followsRollback: Bool = false,
+        continuing revision: UInt64? = nil, now: Timestamp
+    ) throws(Failure) -> [Change] {
         guard var deployment = tables.deployments[report.id] else {
             var new = report
             (new.meta.createdAt, new.since, new.turn) = (now, now, .released)
             let others = take(report, into: &new, now: now)
+            if let revision { adoptChanges(since: revision, in: &new) }
             handOverRollback(of: &new, isFollowed: followsRollback, now: now)
             return try room(for: new, now: now) + others + [.create(.deployment(new))]
         }
         try deployment.checkOwner(stack: report.stack, author: report.author)
-        guard deployment.hearsClient, report.renewals > deployment.renewals else { return [] }
+        guard report.renewals > deployment.renewals else { return [] }
+        guard deployment.hearsClient else { return addingLateWarnings(of: report, to: deployment) }
         var report = report
         if deployment.isExecuting || seenEvents < deployment.events.count {
             guard deployment.reconcile(&report, now: now) else { return [.update(deployment)] }
@@ -65,12 +69,42 @@ public struct DeploymentQueue: Sendable {
         }
         let hadClaimed = deployment.hasClaimedRollback
         let others = take(report, into: &deployment, now: now)
+        if let revision { adoptChanges(since: revision, in: &deployment) }
         if !hadClaimed { handOverRollback(of: &deployment, isFollowed: followsRollback, now: now) }
         let isPlanObsolete = deployment.isFinished && obstacle(toRetrying: deployment) != nil
         return others + [.update(deployment)] + (isPlanObsolete ? tables.planRemovals(of: deployment.id) : [])
     }
 
-    /// Gives the leader a rollback that could harm data, together with the turn.
+    /// A client checks routes and backups after the leader has ended its deployment.
+    private func addingLateWarnings(of report: StoredDeployment, to stored: StoredDeployment) -> [Change] {
+        guard stored.phase == .succeeded, report.phase == .succeeded else { return [] }
+        var deployment = stored
+        deployment.warn(report.warnings)
+        deployment.clip()
+        return deployment == stored ? [] : [.update(deployment)]
+    }
+
+    /// Counts all differences from the revision as the deployment's changes, once it has the turn. The record of an
+    /// interrupted attempt may have ended without undoing them.
+    private func adoptChanges(since number: UInt64, in deployment: inout StoredDeployment) {
+        let stack: String = deployment.stack
+        guard deployment.turn == .held, deployment.rollsBack, !deployment.hasPlan, deployment.returnTo != number,
+            let before = try? RevisionHistory(of: .stack(stack), in: tables).target(number, of: stack).services
+        else { return }
+        let present: [ServiceSpec] = tables.lastingServices(ofStack: stack).map(\.spec)
+        let names: [String] = Set((before + present).map(\.name)).sorted()
+        let changes: [StoredDeployment.ServiceChange] = names.compactMap { name in
+            let former = StoredDeployment.ServiceChange(name, to: before.first { $0.name == name })
+            var change = StoredDeployment.ServiceChange(name, to: present.first { $0.name == name })
+            if change == former { return nil }
+            change.replaced = former.fingerprint
+            return change
+        }
+        deployment.changes = Array(changes.prefix(DeploymentLimits.changedServices))
+        deployment.returnTo = number
+    }
+
+    // For 0.9.0: its client writes a rollback itself. The leader takes one that could harm data, together with the turn.
     private func handOverRollback(of deployment: inout StoredDeployment, isFollowed: Bool, now: Timestamp) {
         guard deployment.hasClaimedRollback, !deployment.isRolledBack,
             Set(deployment.changes.map(\.name)).isDisjoint(with: overtaken(deployment)),
@@ -90,8 +124,14 @@ public struct DeploymentQueue: Sendable {
             return []
         }
         deployment.enter(report.phase, now: now)
-        // The reason for a rollback, in case the leader has to finish it.
-        if report.phase == .rollingBack { (deployment.cause, deployment.message) = (report.cause, report.message) }
+        let isHandedOver: Bool = report.client == .detached
+        // The client's verdict, for the leader's ending.
+        if report.phase == .rollingBack || report.phase == .watching && isHandedOver {
+            deployment.cause = report.cause
+            deployment.message = report.message
+        }
+        // No other deployment gets between a claimed rollback and the leader's writes.
+        if isHandedOver, report.turn != .released, deployment.hasClaimedRollback { return [] }
         guard report.turn != .released, report.client == .attached else {
             deployment.turn = .released
             return []
@@ -198,7 +238,7 @@ public struct DeploymentQueue: Sendable {
         let stack = deployment.stack
         for change in changes {
             guard var written = record(of: change, in: stack) else { continue }
-            // The leader may repeat a client's rollback, and would no longer see which services a user has scaled.
+            // For 0.9.0: the leader may repeat a client's rollback, and would no longer see which services a user has scaled.
             if deployment.phase == .rollingBack, deployment.changes.contains(where: { $0.name == written.name }) {
                 continue
             }

@@ -71,9 +71,8 @@ struct GuardedUndo {
         return .update(.service(service), bySpec: true)
     }
 
-    /// Whether a client's plain rollback could do harm.
-    ///
-    /// - Parameter countsSettings: whether a service that keeps its image counts too.
+    // For 0.9.0: whether its client's plain rollback could do harm. With `countsSettings`, a service that keeps its
+    // image counts too.
     func isNeeded(countsSettings: Bool) -> Bool {
         stored.changes.contains { change in
             guard let service = tables.service(named: change.name), change.holds(for: service.spec),

@@ -3,7 +3,7 @@ import ClusterState
 import Deploying
 import Primitives
 
-/// The leader's shell of the ``DeploymentMachine``: the next transaction of a deployment's plan.
+/// The shell of the ``DeploymentMachine``: the next transaction of a deployment's plan.
 ///
 /// An effect and its event are one transaction, which also checks the deployment's version. So no leader starts a hook
 /// twice, and none writes after a cancellation.
@@ -79,10 +79,16 @@ struct PlanExecution {
         var bytes = 0
         while true {
             switch machine.next(seen) {
-            case .record(let event):
+            case .record(var event):
                 guard deployment.events.count - known < OrchestrationLimits.planEventsPerTransaction,
                     bytes < OrchestrationLimits.planEventBytesPerTransaction
                 else { return nil }
+                if event.kind == .finished, !deployment.rollsBack {
+                    do { if let changes = try settle(before: &event, random: &random) { return changes } } catch {
+                        event.warnings.append(
+                            "the stack's revision was not stored, and nothing was pruned: \(error.message)")
+                    }
+                }
                 record(event)
                 bytes += deployment.events.last?.estimatedBytes ?? 0
             case .perform(let effect, let step, let event):
@@ -99,7 +105,7 @@ struct PlanExecution {
                 if case .hook = wait, isMutant("HOOK_WITHOUT_TURN") { deployment.turn = .released }
                 return nil
             case .over:
-                // An attached client has a few more things to write, or a rollback to ask for.
+                // An attached client has a few more labels to write, or a rollback to ask for.
                 if deployment.client != .attached || deployment.turn == .queued { deployment.turn = .released }
                 guard deployment.events.last?.kind == .finished else { return nil }
                 deployment.enter(.watching, now: now)
@@ -248,6 +254,29 @@ struct PlanExecution {
         let steps = StackRollback.steps(services: [], history: changes, in: tables)
         let event = steps.count == 1 ? DeploymentEvent(.remembered, subject, at: elapsed) : nil
         return try transaction(try rights.admitted(steps[0]), event, by: rights, random: &random)
+    }
+
+    /// Stores the stack's revision and prunes its objects, when all services are written and no failure would undo them.
+    ///
+    /// - Parameter finish: the last event, which gets the warnings.
+    /// - Returns: nil once nothing is left to do.
+    private func settle(before finish: inout DeploymentEvent, random: inout SeededRandom) throws(Failure) -> [Change]? {
+        // The new revision may push out the last one that needs an object.
+        if queue.ahead(of: deployment) == nil,
+            case let history = tables.revisionChanges(after: deployment, now: now, random: &random), !history.isEmpty
+        {
+            let steps = StackRollback.steps(services: [], history: history, in: tables)
+            return try transaction(try rights.admitted(steps[0]), nil, by: rights, random: &random)
+        }
+        let batch = PlanCleanup(deployment: deployment, tables: tables, now: now)
+            .batch(of: machine.plan.surplusObjects, in: tables, besides: 1, undoes: false)
+        guard !batch.changes.isEmpty else {
+            finish.warnings += batch.warnings
+            return nil
+        }
+        var event = DeploymentEvent(.remembered, at: elapsed)
+        event.lines = batch.lines
+        return try transaction(batch.changes, event, by: rights, random: &random)
     }
 
     /// Whether an earlier execution of the same plan has started the job.

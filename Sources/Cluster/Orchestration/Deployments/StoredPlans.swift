@@ -89,7 +89,7 @@ extension DeploymentQueue {
     }
 
     /// A new deployment with the plan of a failed one, based on the stack as it is now. Pass the report to
-    /// ``accept(_:seenEvents:followsRollback:now:)``, and the plan to ``submission(of:for:now:startsStack:id:amend:)`` with a client that is detached.
+    /// ``accept(_:seenEvents:followsRollback:continuing:now:)``, and the plan to ``submission(of:for:now:startsStack:id:amend:)`` with a client that is detached.
     ///
     /// - Parameter caller: a report with only the new ID and the author.
     /// - Throws: ``Failure`` `failedPrecondition` if there is an obstacle.

@@ -103,7 +103,7 @@ extension ClusterTables {
 }
 
 extension DeploymentPlan {
-    /// As much as a watch needs of a plan that the client has executed itself.
+    // For 0.9.0: as much as a watch needs of a plan that its client has executed itself.
     fileprivate init(guessedFor deployment: StoredDeployment, in tables: ClusterTables) {
         self.init()
         for service in deployment.changes.compactMap({ tables.service(named: $0.name) }) {

@@ -58,7 +58,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case startedOnOneInstant, anonymousVolumeKeptBesideOthers, volumesMovedTogether, volumesTookOverTogether
     case movedOffFullDisk, fullDiskAvoided, longWaitExplained, takeoverAwaited
     case deploymentEndedWhole, deploymentRolledBack, deploymentTakenOver, deploymentCancelled, deploymentRetried
-    case clientRolledBack, clientEndedWhole, imageAwaitedHook, storeRolledBack, rollbackUndone
+    case clientEndedWhole, imageAwaitedHook, storeRolledBack, rollbackUndone
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
     case fullDiskFreedByUpdate, fullDiskKeptOldTasks
     case stackStopped, stackStartedInOrder

@@ -323,7 +323,7 @@ struct DeploymentChecker {
         guard left.isEmpty else {
             throw .safety("deployment \(id) has failed, and is not rolled back: \(left): \(outcome)")
         }
-        if record.isRolledBack { coverage.note(record.client == .attached ? .clientRolledBack : .deploymentRolledBack) }
+        if record.isRolledBack { coverage.note(.deploymentRolledBack) }
     }
 
     /// Such a service may outlast a rollback; see ``ConversionChecker``.

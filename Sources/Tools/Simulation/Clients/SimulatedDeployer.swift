@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Deploying
 import Orchestration
 import Primitives
 
@@ -73,7 +72,7 @@ extension TaskSpec {
     var release: UInt64? { container.labels[StackWish.releaseLabel].flatMap { UInt64($0) } }
 }
 
-/// The client of one deployment. It takes the turn, submits its plan, watches the services and ends the deployment,
+/// The client of one deployment. It takes the turn, submits its plan, watches the services and tells its verdict,
 /// unless it vanishes before.
 struct SimulatedDeployer {
     let wish: StackWish
@@ -83,7 +82,7 @@ struct SimulatedDeployer {
     private var stepsLeft: (before: Int, after: Int)
     private let detaches: Bool
     private var watch: UnattendedWatch?
-    private var ending: DeploymentMachine.Ending?
+    private var verdict: UnattendedWatch.Verdict = .waiting
 
     var id: DeploymentID { report.id }
     var isGone: Bool { stepsLeft.before == 0 || stepsLeft.after < 0 }
@@ -112,9 +111,15 @@ struct SimulatedDeployer {
         if stored?.hasPlan == true { stepsLeft.after -= 1 } else { stepsLeft.before -= 1 }
         if isGone { return [] }
         if let stored, stored.hasPlan, !stored.isExecuting {
-            if let changes = try end(stored, queue, tables, now: now, random: &random) { return changes }
+            if let last = stored.events.last, last.kind == .hookFailed, let job = last.service,
+                tables.services[job] != nil
+            {
+                return [.delete(.service(job), version: nil)]
+            }
             (report.steps, report.renewals) = (stored.steps, report.renewals + 1)
-            return try queue.accept(report, seenEvents: stored.events.count, followsRollback: true, now: now)
+            if verdict == .waiting { judge(stored, tables, now: now) }
+            noteVerdict(on: stored, queue)
+            return try queue.accept(report, seenEvents: stored.events.count, now: now)
         }
         guard let stored, !stored.hasPlan, stored.turn == .held || report.retries != nil else {
             report.renewals += 1
@@ -126,78 +131,38 @@ struct SimulatedDeployer {
             if detaches { $0.client = .detached }
         }
     }
-}
 
-/// A client's shell of the ending. A request may be lost, so a step is done only once the state shows that.
-extension SimulatedDeployer {
-    /// - Returns: nil if its next request is a report.
-    private mutating func end(
-        _ stored: StoredDeployment, _ queue: DeploymentQueue, _ tables: ClusterTables, now: Timestamp,
-        random: inout SeededRandom
-    ) throws(Failure) -> [Change]? {
-        if let last = stored.events.last, last.kind == .hookFailed, let job = last.service, tables.services[job] != nil
-        {
-            return [.delete(.service(job), version: nil)]
+    private mutating func judge(_ stored: StoredDeployment, _ tables: ClusterTables, now: Timestamp) {
+        if let last = stored.events.last, let cause = last.failureCause {
+            verdict = .failed(cause, last.detail)
+            return
         }
-        if ending == nil { judge(stored, tables, now: now) }
-        while let step = ending?.next {
-            var changes: [Change] = []
-            switch step {
-            case .pruneServices:
-                let names = wish.removals.filter { wish.prunesLast && !queue.overtaken(stored).contains($0) }
-                changes = names.compactMap(tables.service(named:)).prefix(1).map {
-                    .delete(.service($0.id), version: nil)
-                }
-                report.turn = changes.isEmpty ? .released : .queued
-                if !changes.isEmpty, stored.turn != .held { return nil }
-            case .storeRevision:
-                let revisions = RevisionHistory(ofStack: wish.stack, in: tables, now: now).changes(in: tables) {
-                    RevisionID(using: &random)
-                }
-                ending?.record()
-                return revisions
-            case .claimRollback:
-                (report.phase, report.turn) = (.rollingBack, .queued)
-                guard stored.phase == .rollingBack, stored.turn == .held else { return nil }
-                let isAlone = Set(stored.changes.map(\.name)).isDisjoint(with: queue.overtaken(stored))
-                ending?.record(isAlone ? nil : .rival)
-                continue
-            case .restoreServices:
-                guard stored.turn == .held else { return nil }
-                let undo = try DeploymentUndo.changes(undoing: stored, in: tables, now: now, random: &random)
-                changes = undo.services + undo.history
-                if changes.isEmpty { (report.isRolledBack, report.turn) = (true, .released) }
-            case .awaitServices:
-                if stored.changes.contains(where: { tables.service(named: $0.name)?.update?.state == .rollbackStarted })
-                {
-                    return nil
-                }
-            // These stacks rename no service, and have no networks, secrets or configs.
-            case .stopWriters, .pruneObjects, .removeCreatedObjects: break
-            }
-            guard changes.isEmpty else { return changes + (try queue.fence(changes, of: stored, now: now)) }
-            ending?.record()
-        }
-        if ending != nil { report.phase = report.cause == nil ? .succeeded : .failed }
-        return nil
+        report.phase = .watching
+        report.turn = .released
+        watch = watch ?? UnattendedWatch(stored, in: tables, now: now, steadySince: now)
+        verdict = watch?.verdict(on: stored, in: tables, now: now) ?? .waiting
     }
 
-    /// Begins the ending once there is a verdict.
-    private mutating func judge(_ stored: StoredDeployment, _ tables: ClusterTables, now: Timestamp) {
-        var verdict = stored.events.last?.failureCause.map {
-            UnattendedWatch.Verdict.failed($0, stored.events.last?.detail ?? "")
-        }
-        if verdict == nil {
-            (report.phase, report.turn) = (.watching, .released)
-            watch = watch ?? UnattendedWatch(stored, in: tables, now: now, steadySince: now)
-            verdict = watch?.verdict(on: stored, in: tables, now: now)
-        }
+    /// Puts the verdict into the next report. The leader gets the deployment if there is something to prune or to undo.
+    private mutating func noteVerdict(on stored: StoredDeployment, _ queue: DeploymentQueue) {
         switch verdict {
-        case nil, .waiting: break
-        case .succeeded: ending = .init(.stands, rollsBack: wish.rollsBack)
+        case .waiting: break
+        case .succeeded where wish.rollsBack:
+            report.mark(.watch, "", .done, at: .zero)
+            report.client = .detached
+        case .succeeded: report.phase = .succeeded
         case .failed(let cause, let message):
-            (report.cause, report.message) = (Cause(cause), message)
-            ending = .init(.failed(cause, hasChanges: !stored.changes.isEmpty), rollsBack: wish.rollsBack)
+            report.cause = Cause(cause)
+            report.message = message
+            let isClaimed: Bool = stored.phase == .rollingBack && stored.turn == .held
+            let hasRival: Bool = !Set(stored.changes.map(\.name)).isDisjoint(with: queue.overtaken(stored))
+            guard wish.rollsBack, cause != .superseded, !stored.changes.isEmpty, !(isClaimed && hasRival) else {
+                report.phase = .failed
+                return
+            }
+            report.phase = .rollingBack
+            report.turn = .queued
+            report.client = isClaimed ? .detached : .attached
         }
     }
 }

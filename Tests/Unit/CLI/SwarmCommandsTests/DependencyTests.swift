@@ -30,11 +30,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true]) func servicesAreDeployedAfterTheirDependenciesAreMet(hasOlderNode: Bool)
-        async throws
-    {
+    @Test func servicesAreDeployedAfterTheirDependenciesAreMet() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             await engine.cluster.completeTasks(of: "migrate:1")
             let folder = try ComposeFolder()
             let first = try await folder.stack("deploy", Self.file, on: engine)
@@ -56,9 +53,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true]) func aServiceWithAnUnmetDependencyIsNotDeployed(hasOlderNode: Bool) async throws {
+    @Test func aServiceWithAnUnmetDependencyIsNotDeployed() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             await engine.cluster.failTasks(with: "no such image", of: "migrate:1")
             let folder = try ComposeFolder()
             let failed = try await folder.stack("deploy", Self.file, on: engine)
@@ -101,11 +97,8 @@ import Testing
     }
 
     /// Docker's `stack deploy` never waits for such dependencies, and these stacks converge on their own.
-    @Test(arguments: [false, true]) func aServiceStartedDependencyTimesOutWithOnlyAWarning(hasOlderNode: Bool)
-        async throws
-    {
+    @Test func aServiceStartedDependencyTimesOutWithOnlyAWarning() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             await engine.cluster.failTasks(with: "no such image", of: "store:1")
             let folder = try ComposeFolder()
             let text = "services:\n  app: {image: a, depends_on: [store]}\n  store: {image: \"store:1\"}\n"
@@ -119,10 +112,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true]) func detachListsTheDependenciesThatItDoesNotWaitFor(hasOlderNode: Bool) async throws
-    {
+    @Test func detachListsTheDependenciesThatItDoesNotWaitFor() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             let deployed = try await folder.stack("deploy", Self.file, "-d", on: engine)
             #expect(deployed.status == 0)

@@ -114,6 +114,32 @@ import Testing
         }
     }
 
+    @Test func `A plan above the limit is refused before any change`() async throws {
+        try await FakeEngine.serve { engine in
+            let services = (0...DeploymentLimits.plannedServices).map { "s\($0): {image: a}" }.joined(separator: ", ")
+            let refused = try await ComposeFolder().stack("deploy", "services: {\(services)}", on: engine)
+            #expect(refused.status == 1 && refused.stderr.contains("the plan has 1001 services"), "\(refused)")
+            let tables = try await engine.cluster.tables()
+            #expect(tables.services.count == 0 && tables.network(named: "app_default") == nil)
+        }
+    }
+
+    @Test(arguments: ["--detach", "--on-failure=keep", "--on-failure=rollback"])
+    func `The client prints what the leader prunes`(option: String) async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            #expect(try await folder.stack("deploy", Self.file, on: engine).status == 0)
+            let label = "com.docker.stack.namespace=app"
+            _ = try await swarmctl("network", "create", "--driver", "overlay", "--label", label, "app_old", on: engine)
+            let second = #"services: {web: {image: "web:1"}}"#
+            let pruned = try await folder.stack("deploy", second, "--prune", option, on: engine)
+            #expect(pruned.status == 0 && pruned.stderr.isEmpty, "\(pruned)")
+            let lines = pruned.stdout.split(separator: "\n").filter { $0.hasPrefix("Removing") }
+            #expect(lines == ["Removing service app_db", "Removing network app_old"], "\(pruned)")
+            #expect(try await images(engine) == ["web:1"])
+        }
+    }
+
     @Test func `A rollback keeps the scaling of another service`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()

@@ -11,12 +11,9 @@ import Testing
 
 @Suite struct InterruptedDeploymentTests {
     /// CI sends SIGTERM when a job is cancelled. Ctrl-C takes the same code path.
-    ///
-    /// With an older node the client writes the services itself, and cannot know what became of its last request.
-    @Test(.timeLimit(.minutes(5)), arguments: [false, true])
-    func `An interrupted deployment reports its progress and undoes nothing`(hasOlderNode: Bool) async throws {
+    @Test(.timeLimit(.minutes(5)))
+    func `An interrupted deployment reports its progress and undoes nothing`() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             let text = "services: {db: {image: a}, web: {image: a}, worker: {image: a}}"
             try Data(text.utf8).write(to: URL(fileURLWithPath: folder.file))
@@ -35,14 +32,11 @@ import Testing
                 on: engine)
             source.finish()
             #expect(output.status == 143)
-            let rest =
-                hasOlderNode
-                ? "in progress, and perhaps done: service app_web\n  not done:" : "not done: service app_web,"
             #expect(
                 output.stderr == """
                     swarmctl: interrupted: stack app is only partly deployed
                       done: network app_default, service app_db
-                      \(rest) service app_worker
+                      not done: service app_web, service app_worker
                     Nothing is undone automatically: deploy again to continue, or run `swarmctl stack rm app` to remove the stack
 
                     """, "\(output)")
@@ -54,7 +48,7 @@ import Testing
         let notes = DeploymentNotes(stack: "app", services: ["app_web"])
         #expect(notes.text == "interrupted: nothing was changed in stack app")
         notes.begin("service app_web")
-        notes.remember(.revision(3))
+        notes.remember(3)
         notes.finish("service app_web")
         #expect(notes.text.hasPrefix("interrupted: the cluster goes on with the deployment of stack app\n"))
         notes.show(complete: ["app_db"], open: ["app_web: 2 running, 1 of 2 updated"])

@@ -22,10 +22,8 @@ import Testing
         output.stdout.split(separator: "\n").map(String.init).filter { $0.contains("service app_web") }
     }
 
-    @Test(arguments: [false, true]) func theJobRunsOnlyBeforeAServiceIsCreatedOrUpdated(hasOlderNode: Bool) async throws
-    {
+    @Test func theJobRunsOnlyBeforeAServiceIsCreatedOrUpdated() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             let running = "Running x-pre-deploy of service app_web: migrate:1 ./migrate up"
             let first = try await folder.stack("deploy", Self.file, on: engine)
@@ -41,9 +39,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true]) func aFailedJobLeavesTheServiceUnchanged(hasOlderNode: Bool) async throws {
+    @Test func aFailedJobLeavesTheServiceUnchanged() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", Self.file, on: engine)
             await engine.cluster.failTasks(with: "task: non-zero exit (1)", of: "migrate:1")
@@ -64,9 +61,8 @@ import Testing
     }
 
     /// With two concurrent pipelines, a running migration must not be aborted.
-    @Test(arguments: [false, true]) func aSecondDeploymentWaitsForARunningJob(hasOlderNode: Bool) async throws {
+    @Test func aSecondDeploymentWaitsForARunningJob() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             func job() async throws -> ServiceID? {
                 try await engine.cluster.tables().services.sorted.first { $0.spec.name == "app_web_pre-deploy" }?.id

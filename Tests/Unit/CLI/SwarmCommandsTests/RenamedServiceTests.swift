@@ -94,10 +94,8 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true]) func theNewWriterWaitsForTheOldTaskEvenWhenDetached(hasOlderNode: Bool) async throws
-    {
+    @Test func theNewWriterWaitsForTheOldTaskEvenWhenDetached() async throws {
         try await FakeEngine.serve { engine in
-            if hasOlderNode { try await engine.addOlderNode() }
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", file(service("db")), on: engine)
             await engine.cluster.keepTasksOfRemovedServices()

@@ -10,6 +10,7 @@ import Testing
 
 /// Concurrent deployments of one stack.
 @Suite struct RivalDeploymentTests {
+    private static let label: String = "com.docker.stack.namespace=app"
     private static let file = """
         services: {web: {image: "web:1", secrets: [key], configs: [settings]}}
         secrets: {key: {content: a}}
@@ -21,37 +22,53 @@ import Testing
         try await engine.cluster.tables().service(named: "app_web")?.spec.task.container.image.prefix { $0 != "@" }
     }
 
-    @Test func `Concurrent deployments of the same files both succeed`() async throws {
+    @Test(.timeLimit(.minutes(5))) func `Concurrent deployments of the same files both succeed`() async throws {
         try await FakeEngine.serve { engine in
-            try await engine.addOlderNode()
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
+            let (begun, source) = AsyncStream.makeStream(of: Void.self)
             await engine.cluster.before(creating: "app_default") {
-                let deployed = try await other.stack("deploy", Self.file, "-d", on: engine)
-                #expect(deployed.status == 0 && deployed.stdout.contains("Creating service app_web"), "\(deployed)")
+                source.finish()
+                while try await !engine.cluster.tables().deployments.sorted.contains(where: { $0.turn == .queued }) {
+                    try await Task.sleep(for: .milliseconds(10))
+                }
             }
-            let deployed = try await own.stack("deploy", Self.file, "-d", on: engine)
-            #expect(deployed.status == 0 && deployed.stderr.isEmpty, "\(deployed)")
-            let met = "Another deployment of stack app has created"
-            #expect(deployed.stdout == "\(met) network app_default\n\(met) service app_web\n", "\(deployed)")
+            async let first = own.stack("deploy", Self.file, "-d", on: engine)
+            for await _ in begun {}
+            let second = try await other.stack("deploy", Self.file, "-d", on: engine)
+            let deployed = try await first
+            #expect(deployed.status == 0 && deployed.stdout.contains("Creating service app_web"), "\(deployed)")
+            #expect(second.status == 0 && second.stderr.isEmpty, "\(second)")
+            #expect(second.stdout.hasSuffix("Unchanged service app_web\n"), "\(second)")
             let tables = try await engine.cluster.tables()
             #expect(tables.services.count == 1 && tables.secrets.count == 1 && tables.tasks.count == 1)
         }
     }
 
-    @Test func `A deployment fails without rollback if a concurrent one created a different service`() async throws {
+    /// Docker's client takes no turn.
+    @Test func `A deployment uses a network that another client has just created`() async throws {
         try await FakeEngine.serve { engine in
-            try await engine.addOlderNode()
-            let (own, other) = (try ComposeFolder(), try ComposeFolder())
+            await engine.cluster.before(creating: "app_default") {
+                let created = try await CommandLineTool.swarmctl(
+                    "network", "create", "--driver", "overlay", "--label", Self.label, "app_default", on: engine)
+                #expect(created.status == 0, "\(created)")
+            }
+            let deployed = try await ComposeFolder().stack("deploy", Self.file, "-d", on: engine)
+            #expect(deployed.status == 0, "\(deployed)")
+            #expect(deployed.stdout.hasPrefix("Another deployment of stack app has created network app_default\n"))
+        }
+    }
+
+    @Test func `A deployment fails without rollback if another client created a different service`() async throws {
+        try await FakeEngine.serve { engine in
+            let own = try ComposeFolder()
             await engine.cluster.before(creating: "app_web") {
-                let text = Self.file.replacing("web:1", with: "web:2")
-                let deployed = try await other.stack("deploy", text, "-d", on: engine)
-                #expect(deployed.status == 0, "\(deployed)")
+                let created = try await CommandLineTool.swarmctl(
+                    "service", "create", "-d", "--name", "app_web", "--label", Self.label, "web:2", on: engine)
+                #expect(created.status == 0, "\(created)")
             }
             let failed = try await own.stack("deploy", Self.file, "--on-failure", "rollback", on: engine)
-            #expect(failed.status == 1)
-            #expect(failed.stderr.hasPrefix("swarmctl: another deployment of stack app created service app_web at 20"))
-            #expect(
-                failed.stderr.contains("different from these files: image web:2 → web:1. Deploy again"), "\(failed)")
+            #expect(failed.status == 2, "\(failed)")
+            #expect(failed.stderr.hasPrefix("swarmctl: app_web was changed by another command meanwhile"), "\(failed)")
             #expect(failed.stderr.contains("\nNothing was rolled back"), "\(failed)")
             #expect(try await image(engine) == "web:2")
             #expect(try await own.stack("deploy", Self.file, "-d", on: engine).status == 0)
@@ -117,13 +134,12 @@ import Testing
 
     @Test func `A deployment superseded before its update returns also fails`() async throws {
         try await FakeEngine.serve { engine in
-            try await engine.addOlderNode()
-            let (own, other) = (try ComposeFolder(), try ComposeFolder())
+            let own = try ComposeFolder()
             #expect(try await own.stack("deploy", Self.file, on: engine).status == 0)
             await engine.cluster.after(updating: "app_web") {
-                let third = Self.file.replacing("web:1", with: "web:3")
-                let deployed = try await other.stack("deploy", third, "-d", on: engine)
-                #expect(deployed.status == 0, "\(deployed)")
+                let updated = try await CommandLineTool.swarmctl(
+                    "service", "update", "-d", "--image", "web:3", "app_web", on: engine)
+                #expect(updated.status == 0, "\(updated)")
             }
             let failed = try await own.stack("deploy", Self.file.replacing("web:1", with: "web:2"), on: engine)
             #expect(failed.status == 2)
@@ -158,15 +174,5 @@ import Testing
 
                     """, "\(failed)")
         }
-    }
-}
-
-extension FakeEngine {
-    /// Clients then execute their deployments themselves and take no turns, so one can run in the middle of another's
-    /// request.
-    func addOlderNode() async throws {
-        let description = NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.5.0")
-        let node = Node(id: NodeID(value: 78), spec: NodeSpec(role: .worker), description: description)
-        try await cluster.apply([.create(.node(node))])
     }
 }

@@ -136,30 +136,4 @@ import Testing
             #expect(detached.status == 64)
         }
     }
-
-    /// The deployment proceeds without a way to roll back, unless `--on-failure rollback` requires one.
-    @Test func anOldManagerCausesAWarningOrAnErrorIfRollbackIsRequired() async throws {
-        try await FakeEngine.serve { engine in
-            let old = Node(
-                id: NodeID(value: 78), spec: NodeSpec(role: .manager),
-                description: NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.1.0"))
-            try await engine.cluster.apply([.create(.node(old))])
-            let folder = try ComposeFolder()
-            let deployed = try await folder.stack("deploy", file("web: {image: a}"), on: engine)
-            #expect(deployed.status == 0)
-            #expect(
-                deployed.stderr.hasPrefix(
-                    "WARNING: it will not be possible to roll back stack app to its previous state: a revision of a service "
-                ),
-                "\(deployed)")
-            let refused = try await folder.stack(
-                "deploy", file("web: {image: b}"), "--on-failure", "rollback", on: engine)
-            #expect(
-                refused.status == 1
-                    && refused.stderr.hasPrefix(
-                        "swarmctl: nothing was deployed, because a rollback would not be possible: a revision"),
-                "\(refused)")
-            #expect(try await images(engine) == ["app_web a"])
-        }
-    }
 }

@@ -75,16 +75,16 @@ import Testing
 
     @Test func `No object is removed after a step that was not taken`() {
         let failed = Ending.Verdict.failed(.tasksFailed, hasChanges: true)
-        #expect(end(.stands, [.pruneServices: .timeout]).steps == [.pruneServices, .storeRevision])
+        #expect(end(.stands, [.pruneServices: .refusal]).steps == [.pruneServices])
         #expect(end(failed, [.claimRollback: .rival]).steps == [.claimRollback])
-        #expect(end(failed, [.awaitServices: .timeout]).steps.last == .awaitServices)
+        #expect(end(failed, [.awaitServices: .refusal]).steps.last == .awaitServices)
         #expect(end(failed, rollsBack: false).steps.isEmpty)
     }
 
-    @Test func `The leader gets only a rollback that is neither written nor refused`() {
+    @Test func `A rollback yields to a rival, and fails at a refusal`() {
         let failed = Ending.Verdict.failed(.timedOut, hasChanges: true)
-        #expect(end(failed, [.restoreServices: .other]).outcome == .rollbackFailed(isDue: true))
-        #expect(end(failed, [.restoreServices: .refusal]).outcome == .rollbackFailed(isDue: false))
-        #expect(end(failed, [.awaitServices: .other]).outcome == .rollbackFailed(isDue: false))
+        #expect(end(failed, [.claimRollback: .rival]).outcome == .yielded)
+        #expect(end(failed, [.restoreServices: .refusal]).outcome == .rollbackFailed)
+        #expect(end(failed).outcome == .rolledBack)
     }
 }

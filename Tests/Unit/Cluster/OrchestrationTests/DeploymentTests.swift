@@ -53,6 +53,52 @@ import Testing
         #expect(throws: Failure.self) { try shop.report(id) { $0.author.name = "bob" } }
     }
 
+    // MARK: Verdicts
+
+    @Test mutating func `The leader rolls back at a client's verdict, before a queued deployment writes`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        let queued = try shop.submit()
+        try shop.report(id) { report in
+            report.phase = .rollingBack
+            report.cause = Cause(DeploymentCause.tasksFailed)
+            report.client = .detached
+        }
+        try shop.report(queued)
+        #expect(shop[queued]?.turn == .queued)
+        try shop.pass(seconds: 3)
+        #expect(shop.images == ["api v1", "web v1"] && cause(id) == .tasksFailed && shop[id]?.isRolledBack == true)
+    }
+
+    /// No task runs, so the leader's own watch would fail.
+    @Test(arguments: [nil, DeploymentCause.timedOut])
+    mutating func `The leader prunes at a client's verdict that its services stay`(failure: DeploymentCause?) throws {
+        let id = try shop.submit(["api"]) { $0.steps.append(.init(.removal, "web")) }
+        try shop.write("api", image: "v2", by: id)
+        try shop.watch(id)
+        try shop.report(id) { report in
+            report.mark(.watch, "", failure == nil ? .done : .running, at: .zero)
+            report.cause = failure.map { Cause($0) }
+            report.client = .detached
+        }
+        try shop.pass(seconds: 3)
+        #expect(shop.images == ["api v2"] && shop[id]?.isFinished == true && cause(id) == failure)
+    }
+
+    @Test mutating func `A continuation undoes the changes of an attempt whose record has ended`() throws {
+        let first = try shop.submit()
+        try shop.write("api", image: "v2", by: first)
+        try shop.write("new", image: "v2", by: first)
+        try shop.report(first) { $0.phase = .failed }
+        let second = try shop.submit()
+        var report = try #require(shop[second])
+        report.renewals += 1
+        try shop.world.apply(try shop.queue.accept(report, continuing: shop[first]?.returnTo, now: shop.world.now))
+        try shop.write("web", image: "v3", by: second)
+        try shop.pass(seconds: 40)
+        #expect(shop.images == ["api v1", "web v1"])
+    }
+
     // MARK: Clients that vanish
 
     @Test mutating func `A half deployment is rolled back once its client stays silent`() throws {

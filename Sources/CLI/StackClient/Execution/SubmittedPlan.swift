@@ -7,7 +7,7 @@ import SourceSchema
 package import SwarmClient
 
 /// Submits a plan, and follows its execution by the leader.
-struct LeaderExecutor: PlanExecutor {
+struct SubmittedPlan {
     private let stack: String
     /// The path of the deployment's record.
     private let path: [String]
@@ -18,17 +18,10 @@ struct LeaderExecutor: PlanExecutor {
 
     private var recorder: DeploymentRecorder { reporter.recorder }
 
-    /// - Returns: nil if the cluster takes no plan.
-    static func submitting(
+    static func submit(
         _ steps: DeploymentPlan, of deployment: PreparedDeployment, _ objects: StackObjects, _ engine: EngineClient,
         _ reporter: DeploymentReporter
-    ) async throws -> LeaderExecutor? {
-        func decline(because reason: String) -> LeaderExecutor? {
-            engine.output.warning(
-                "this command executes the deployment itself, so it must not be interrupted, because \(reason)")
-            return nil
-        }
-        guard let id = reporter.recorder.view?.ID else { return nil }
+    ) async throws -> SubmittedPlan {
         var request = try PlanRequest(steps, of: deployment, objects)
         request.Report = reporter.recorder.draftReport
         request.Files = try deployment.plan.writtenFiles().map(KeptFiles.init)
@@ -41,37 +34,35 @@ struct LeaderExecutor: PlanExecutor {
                 "no service was changed, because the files have become too large to be kept: shorten them, or deploy "
                     + "from the stack's folder")
         }
-        guard steps.services.count <= DeploymentLimits.plannedServices,
-            steps.surplusObjects.count + steps.createdObjects.count <= DeploymentLimits.plannedObjects,
-            try DockerJSON.encode(request).count <= DeploymentLimits.planRequestBytes
-        else {
-            let limits =
-                "\(DeploymentLimits.plannedServices) services, \(DeploymentLimits.plannedObjects) other objects or "
-                + "\(DeploymentLimits.planRequestBytes >> 20) MiB"
-            return decline(because: "its plan has more than \(limits)")
-        }
+        try PlanSize(
+            services: steps.services.count, objects: steps.surplusObjects.count + steps.createdObjects.count,
+            bytes: try DockerJSON.encode(request).count
+        ).check()
         let stack = deployment.plan.name
-        let path = ["stacks", stack, "deployments", id]
+        let path = ["stacks", stack, "deployments", reporter.recorder.id]
         var mayRun = true
         reporter.notes.setSubmitted(true)
         defer { if !mayRun { reporter.notes.setSubmitted(false) } }
         do {
             let query = deployment.policy.keepsStopped ? [("keep-stopped", "1")] : []
             let answer: PlanAnswer = try await engine.post(path + ["plan"], query, request)
-            return LeaderExecutor(
+            if let reason = answer.ProcedureRefusal {
+                engine.output.warning(
+                    "the history and `stack export` lack x-pre-deploy and depends_on of these files: \(reason)")
+            }
+            return SubmittedPlan(
                 stack: stack, path: path, answer: answer, wait: deployment.policy.wait, engine: engine,
                 reporter: reporter)
         } catch {
             mayRun = false
             guard let failure = error as? CommandFailure else { throw error }
-            if failure.isUnknownRoute || failure.isBlockedByProxy || [405, 413].contains(failure.httpStatus) {
-                return decline(because: "the managers do not get its plan: \(failure.message)")
-            }
+            if failure.isBlockedByProxy { throw failure.ofBlockedDeployment }
             mayRun = failure.isOutage && failure.disconnection != .beforeRequest
             throw mayRun ? failure.leftToLeader(of: stack) : failure
         }
     }
 
+    /// Returns after the plan's last event.
     func run(_ run: inout Execution, _ monitor: inout ExecutionMonitor) async throws {
         var isLeft = false
         defer { if !isLeft { reporter.notes.setSubmitted(false) } }
@@ -132,7 +123,7 @@ struct LeaderExecutor: PlanExecutor {
             guard case .wait(let reason) = try await run.directive(at: run.machine.events.last?.time ?? .zero) else {
                 return
             }
-            try await monitor.show(reason, &run, isOfLeader: true)
+            try await monitor.show(reason, &run)
         } catch let failure as CommandFailure where failure.isOutage && failure.disconnection == nil {
             // The request for the next events finds out whether the managers stay away.
         }
