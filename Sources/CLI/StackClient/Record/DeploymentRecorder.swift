@@ -383,9 +383,6 @@ extension CommandFailure {
             ?? CommandFailure("\(error)")
     }
 
-    /// Whether an optional request was refused: for a lack of rights, by a proxy, or by a daemon without that route.
-    package var lacksDeployments: Bool { [400, 401, 403, 404, 405, 501].contains(httpStatus) }
-
     var ofBlockedDeployment: CommandFailure {
         var failure: CommandFailure = self
         failure.message =

@@ -23,13 +23,11 @@ extension EngineClient {
     @discardableResult
     package func updateService(
         _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
-        query extra: [(String, String)] = [], headers: [(String, String)] = [],
-        printsWarnings: Bool = true
+        headers: [(String, String)] = [], printsWarnings: Bool = true
     ) async throws -> Docker.Updated {
         var query = [("version", String(service.Version.Index))]
         if resolvesImage { query.append(("resolveImage", "true")) }
         if scales { query.append(("scale", "true")) }
-        query += extra
         let answer = try await post(
             ["services", service.ID, "update"], query, spec, headers: headers, as: Docker.Updated.self)
         for warning in answer.Warnings ?? [] where printsWarnings { output.error("WARNING: \(warning)") }

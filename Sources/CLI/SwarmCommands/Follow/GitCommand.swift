@@ -201,6 +201,6 @@ struct GitUnfollow: EngineCommand {
 }
 
 extension SourceView {
-    // For 0.9.0: its daemon names the state `held` only on request.
+    /// The daemon names the state `held` only on request.
     package static let query = [("held", "1")]
 }
