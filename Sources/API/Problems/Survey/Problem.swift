@@ -6,7 +6,7 @@ import Primitives
 package struct Problem: Hashable, Sendable {
     enum Kind: Hashable, Sendable {
         case noLeader, managerUnavailable, majorityAtRisk, rootExpiring
-        case nodeDown, nodeCopied, promotionWaiting, natNeedsUpgrade, nodeCertificateExpiring
+        case nodeDown, nodeCopied, promotionWaiting, upgradeUnfinished, nodeCertificateExpiring
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting, drainDelayed
         case deploymentFailed, sourceUnreachable
         case hostUnserved, routeFailing, portTaken
@@ -28,7 +28,7 @@ package struct Problem: Hashable, Sendable {
             case .nodeDown: "node-down"
             case .nodeCopied: "node-copied"
             case .promotionWaiting: "promotion-waiting"
-            case .natNeedsUpgrade: "nat-needs-upgrade"
+            case .upgradeUnfinished: "upgrade-unfinished"
             case .nodeCertificateExpiring: "node-certificate-expiring"
             case .replicasMissing: "replicas-missing"
             case .crashLoop: "crash-loop"
@@ -124,8 +124,8 @@ package struct Problem: Hashable, Sendable {
     var task: TaskID?
     /// The problem that explains this one, and has no cause itself.
     var cause: Identity?
-    /// Whether this is a recent, orderly shutdown or the rollback of an update of images, for which no service is down.
-    /// Receivers are not told.
+    /// Whether this is a recent, orderly shutdown, an upgrade, or the rollback of an update of images, for which no
+    /// service is down. Receivers are not told.
     var isPlanned = false
     package var consequences: [Problem] = []
 

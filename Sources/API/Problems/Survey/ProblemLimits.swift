@@ -1,5 +1,7 @@
 /// The thresholds of the list of problems. `docs/cluster/status.md` names those that users meet.
 enum ProblemLimits {
+    /// Nodes that the problem of an unfinished upgrade names.
+    static let namedNodes: Int = 5
     /// Time for a new node's first heartbeat.
     static let joinGrace = Duration.seconds(60)
     /// Time for a promoted worker to become a manager.

@@ -11,7 +11,8 @@ extension ProblemSurvey {
     func ofNodes() -> [Problem] {
         var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) ?? promotion(of: $0) } + ofConditions()
         if let majority = majority() { found.append(majority) }
-        return found + upgradesForNAT()
+        if let upgrade = upgrade() { found.append(upgrade) }
+        return found
     }
 
     func argument(for node: Node) -> String { node.argument(among: nodes) }
@@ -88,26 +89,32 @@ extension ProblemSurvey {
         return problem
     }
 
-    /// Older nodes, which cannot reach the tasks of an upgraded node behind NAT. Conditions would measure that, but are
-    /// not stored until all nodes are upgraded.
-    private func upgradesForNAT() -> [Problem] {
-        let ready = nodes.filter { $0.status.state == .ready }
-        let translated = ready.filter { !$0.hasFixedRoutes && $0.overlayEndpoints.count > 1 }
-        guard !translated.isEmpty else { return [] }
-        return ready.filter(\.hasFixedRoutes).compactMap { older in
-            // Nodes behind one router reach each other at their private addresses.
-            guard let peer = translated.first(where: { $0.status.address != older.status.address }) else { return nil }
-            let (name, peerName) = (tables.shownName(of: older.id), tables.shownName(of: peer.id))
-            var problem = Problem(
-                .natNeedsUpgrade, .warning, of: .node(older.id), name: name,
-                "Node \(name) is too old to reach containers behind NAT", since: nil)
-            let address = peer.overlayEndpoints[0]
-            problem.details = [
-                .open("it sends to \(peerName) only at \(address); without a route there, its requests are lost")
-            ]
-            problem.remedies = [Docker.Remedy("Upgrade the nodes", .upgrade)]
-            return problem
+    /// Names the nodes that hold up the end of an upgrade.
+    private func upgrade() -> Problem? {
+        let older = tables.nodesHoldingUpgrade
+        guard !older.isEmpty else { return nil }
+        var problem = Problem(
+            .upgradeUnfinished, .warning, of: .cluster, name: "cluster",
+            "The upgrade to \(StateFormat.since) waits for \(older.count) of \(nodes.count) nodes", since: nil)
+        problem.isPlanned = true
+        problem.remedies = [Docker.Remedy("Upgrade the nodes", .upgrade)]
+        for node in older.prefix(ProblemLimits.namedNodes) {
+            let name = tables.shownName(of: node.id)
+            let version =
+                node.description.flatMap { EngineVersion($0.engineVersion) }?.description ?? "an unknown version"
+            guard node.status.state == .down else {
+                problem.details.append(.open("\(name) runs \(version)"))
+                continue
+            }
+            problem.details.append(.open("\(name) is down, and last ran \(version): upgrade it there, and start it"))
+            var purpose = "If \(name) and its volumes are lost for good"
+            if node.spec.role == .manager {
+                problem.remedies.append(Docker.Remedy(purpose, .demoteNode, argument(for: node)))
+                purpose = "After that"
+            }
+            problem.remedies.append(Docker.Remedy(purpose, .removeNode, argument(for: node)))
         }
+        return problem
     }
 
     /// A cluster with one or two managers has no spare by design, so only a lost manager is reported.

@@ -23,6 +23,7 @@ private struct ProblemScene {
             task: TaskSpec(container: ContainerSpec(image: "web:1"))))
     var tasks: [ClusterTask] = []
     var others: [ClusterObject] = []
+    var format: UInt8 = StateFormat.current
 
     static func time(_ seconds: Int) -> Timestamp {
         Timestamp(nanoseconds: 1_800_000_000_000_000_000) + .seconds(seconds)
@@ -46,7 +47,7 @@ private struct ProblemScene {
         var objects: [ClusterObject] = others + [.service(service)]
         objects += nodes.map { ClusterObject.node($0) }
         objects += tasks.map { ClusterObject.task($0) }
-        let tables = ClusterTables(objects: objects, index: 1)
+        let tables = ClusterTables(objects: objects, index: 1, format: format)
         return ProblemSurvey.problems(in: tables, managers: [:], now: Self.time(now)).compactMap {
             $0.shown(to: rights, in: tables)
         }
@@ -155,18 +156,19 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 29) == "" && scene.kinds(at: 31) == "promotion-waiting")
     }
 
-    @Test func `An older node is a problem beside an upgraded one behind another router`() {
+    @Test func `An unfinished upgrade names its nodes, also one that is down`() throws {
         var scene = ProblemScene()
         scene.next(.running, at: 0)
-        scene.nodes[0].description?.engineVersion = "0.5.0"
-        scene.nodes[2].description?.engineVersion = "0.6.0"
-        scene.nodes[2].description?.overlayEndpoint = "10.0.0.3:4789"
-        scene.nodes[2].status.address = "10.0.0.3"
+        scene.format = StateFormat.lastRelease
+        for index in 0...2 { scene.nodes[index].description?.engineVersion = EngineVersion.current.description }
         #expect(scene.kinds(at: 5) == "")
-        scene.nodes[2].status.address = "192.0.2.3"
-        #expect(scene.list(at: 5).map { "\($0.Kind) \($0.Name)" } == ["nat-needs-upgrade n1"])
-        scene.nodes[0].status.address = "192.0.2.3"
-        #expect(scene.kinds(at: 5) == "")
+        scene.nodes[1].description?.engineVersion = "0.9.0"
+        scene.nodes[2].description?.engineVersion = "0.5.0"
+        scene.nodes[2].status = NodeStatus(state: .down, since: ProblemScene.time(1))
+        let problem = try #require(scene.list(at: 5).first { $0.Kind == "upgrade-unfinished" })
+        #expect(problem.Details == ["n2 runs 0.9.0", "n3 is down, and last ran 0.5.0: upgrade it there, and start it"])
+        let commands = ["swarmctl upgrade PACKAGE", "swarmctl node demote n3", "swarmctl node rm n3"]
+        #expect(problem.Remedies.map(\.Command) == commands)
     }
 
     @Test func `A shutdown is a failure only after ten minutes`() {
