@@ -3,8 +3,8 @@ public import Primitives
 /// A value with one positional encoding per protocol version: integers are big-endian, strings and lists are
 /// length-prefixed.
 public protocol LaunchCodable {
-    /// The oldest version that can express this value. The value is written in that version, so older programs reject
-    /// only features that they lack.
+    /// The version in which the value is written. For a message or a record it is the oldest that can express it, so
+    /// that older supervisors reject only features that they lack.
     var version: UInt16 { get }
     /// Writes a field only if the writer's version is at least the one that introduced it.
     func write(to writer: inout ByteWriter)

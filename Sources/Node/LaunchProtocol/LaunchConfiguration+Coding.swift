@@ -1,15 +1,9 @@
 public import Primitives
 
 extension LaunchConfiguration: LaunchCodable {
-    public var version: UInt16 {
-        if !idRanges.isEmpty || !notice.isEmpty { return 8 }
-        if namespaces.disconnectsWithOwner { return 7 }
-        if !appArmorProfile.isEmpty { return 6 }
-        let isAsBefore =
-            streams == .pipes(.closed) && namespaces == ContainerNamespaces() && !hasWritableSystem
-        let versions = mounts.map(\.version) + devices.map(\.version)
-        return versions.reduce(rootIsTransient ? 3 : isAsBefore ? 1 : 2, max)
-    }
+    /// Only a new supervisor reads a configuration. It reads all versions, because a package replaces `container-init`
+    /// before it restarts the daemon.
+    public var version: UInt16 { LaunchLimits.protocolVersions.upperBound }
 
     public func write(to writer: inout ByteWriter) {
         writer.write(id)
@@ -154,16 +148,6 @@ extension LaunchMount: LaunchCodable {
         case image = 4
     }
 
-    public var version: UInt16 {
-        if !followsLinks { return 6 }
-        if yields || hasWritableMounts { return 5 }
-        return switch kind {
-        case .bind: 1
-        case .tmpfs(_, _, let settings): settings == TmpfsSettings() ? 1 : settings.version
-        case .part, .image: 4
-        }
-    }
-
     public func write(to writer: inout ByteWriter) {
         switch kind {
         case .bind(let source, let propagation, let isRecursive):
@@ -217,8 +201,6 @@ extension LaunchMount: LaunchCodable {
 }
 
 extension LaunchMount.TmpfsSettings: LaunchCodable {
-    public var version: UInt16 { accessTimes == .relative && hasFolderAccessTimes && options.isEmpty ? 2 : 5 }
-
     public func write(to writer: inout ByteWriter) {
         writer.write(allowsExecution)
         writer.write(allowsSetUserID)
@@ -264,8 +246,6 @@ extension MemoryFile: LaunchCodable {
 }
 
 extension LaunchDevice: LaunchCodable {
-    public var version: UInt16 { user == 0 && group == 0 ? 1 : 5 }
-
     public func write(to writer: inout ByteWriter) {
         writer.write(path)
         writer.write(isBlock)

@@ -58,6 +58,15 @@ import Testing
         #expect(throws: DecodeError.self) { try Value(versionedBytes: bytes + [0]) }
     }
 
+    private func survives(_ configuration: LaunchConfiguration, alsoIn version: UInt16) throws {
+        try survives(configuration)
+        var writer = ByteWriter()
+        writer.version = version
+        writer.write(version)
+        configuration.write(to: &writer)
+        #expect(try LaunchConfiguration(versionedBytes: writer.bytes) == configuration)
+    }
+
     @Test func configurationsRoundTrip() throws {
         try survives(CodingTests.configuration)
         var plain = CodingTests.configuration
@@ -112,8 +121,8 @@ import Testing
         ]
     }
 
-    /// Each of these changes gives a configuration that older supervisors would handle incorrectly.
-    @Test func newFeaturesRaiseTheEncodedVersion() throws {
+    /// A daemon of an earlier release writes the oldest version that can express a configuration.
+    @Test func eachVersionIsReadWithItsFeatures() throws {
         let changes: [(inout LaunchConfiguration) -> Void] = [
             { $0.streams = .pipes(.ofFirstClient) },
             { $0.streams = .terminal(TerminalSize(columns: 80, rows: 24), takesInput: true) },
@@ -127,48 +136,40 @@ import Testing
                 configuration.mounts.append(LaunchMount(.tmpfs(sizeBytes: 9, mode: 0o700, settings), target: "/x"))
             },
         ]
-        #expect(CodingTests.configuration.version == 1)
         for change in changes {
             var configuration = CodingTests.configuration
             change(&configuration)
-            #expect(configuration.version == 2)
-            try survives(configuration)
+            try survives(configuration, alsoIn: 2)
         }
         var transient = CodingTests.configuration
         transient.rootIsTransient = true
-        #expect(transient.version == 3)
-        try survives(transient)
+        try survives(transient, alsoIn: 3)
         for kind in [LaunchMount.Kind.part(of: "/v", path: "a/b"), .image(layers: ["/l2", "/l1"], path: "bin")] {
             var partial = transient
             partial.mounts.append(LaunchMount(kind, target: "/x", isReadOnly: true))
-            #expect(partial.version == 4)
-            try survives(partial)
+            try survives(partial, alsoIn: 4)
         }
         var (profiled, linkless) = (CodingTests.configuration, CodingTests.configuration)
         profiled.appArmorProfile = "own"
         linkless.mounts.append(LaunchMount(.bind(source: "/a", propagation: .private, isRecursive: true), target: "/x"))
         linkless.mounts[linkless.mounts.count - 1].followsLinks = false
         for configuration in [profiled, linkless] {
-            #expect(configuration.version == 6)
-            try survives(configuration)
+            try survives(configuration, alsoIn: 6)
         }
         var (mapped, noted) = (profiled, profiled)
         (mapped.idRanges, noted.notice) = ("/run/ranges", "a line")
         for configuration in [mapped, noted] {
-            #expect(configuration.version == 8)
-            try survives(configuration)
+            try survives(configuration, alsoIn: 8)
         }
         var owned = CodingTests.configuration
         owned.devices.append(
             LaunchDevice(path: "/dev/dri/card0", isBlock: false, major: 226, minor: 0, mode: 0o660, group: 44))
-        #expect(owned.version == 5)
-        try survives(owned)
+        try survives(owned, alsoIn: 5)
         var limited = CodingTests.configuration
         var settings = LaunchMount.TmpfsSettings()
         settings.options = [KeyValue("nr_inodes", "10k")]
         limited.mounts.append(LaunchMount(.tmpfs(sizeBytes: 0, mode: 0, settings), target: "/x"))
-        #expect(limited.version == 5)
-        try survives(limited)
+        try survives(limited, alsoIn: 5)
         for change: (inout LaunchMount) -> Void in [
             { $0.yields = true }, { $0.hasWritableMounts = true },
             { mount in
@@ -180,8 +181,7 @@ import Testing
         ] {
             var changed = CodingTests.configuration
             change(&changed.mounts[0])
-            #expect(changed.version == 5)
-            try survives(changed)
+            try survives(changed, alsoIn: 5)
         }
         for request in CodingTests.newerRequests { #expect(ControlMessage(number: 1, body: request).version == 2) }
     }

@@ -22,7 +22,8 @@ import Testing
     private func reply(_ body: ControlReply) -> ControlMessage<ControlReply> { ControlMessage(number: 7, body: body) }
 
     @Test func launchConfigurations() throws {
-        try isWrittenAsThen(CodingTests.configuration, FirstVersionTests.configuration)
+        let bytes = try #require(Hexadecimal.bytes(of: FirstVersionTests.configuration.filter { !$0.isWhitespace }))
+        #expect(try LaunchConfiguration(versionedBytes: bytes) == CodingTests.configuration)
     }
 
     @Test func records() throws {
