@@ -40,7 +40,9 @@ extension EngineAPI {
             let pipeline = channel.pipeline.syncOperations
             if let grant { try users.bind(channel, to: grant) }
             try BriefRequests.add(to: pipeline, self, scope, logger)
-            if scope == .all { try RemoteRequests.add(to: pipeline, self, logger) }
+            guard scope == .all else { return }
+            try RemoteRequests.add(to: pipeline, self, logger)
+            try OutdatedClients.add(to: pipeline, self)
         }
     }
 }

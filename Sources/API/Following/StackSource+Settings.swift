@@ -60,8 +60,8 @@ extension StackSource {
         (repository, branch, host, pollFault) = (next, settings.Branch, newHost, nil)
     }
 
-    /// Refuses new credentials whose request would also reset what is deployed. Clients before 0.6.0 send the default
-    /// for each option that they are not given. A script that states all settings repeats the stored token each time.
+    /// Refuses new credentials whose request would also reset what is deployed. A script that states all settings
+    /// repeats the stored token each time.
     public func checkNothingIsReset(by settings: SourceSettings, storedToken: String?) throws(Failure) {
         let isNewToken = settings.Token.map { $0 != storedToken ?? "" } ?? false
         guard let repository, repository.url == settings.URL, settings.Rotate == true || isNewToken
@@ -78,7 +78,7 @@ extension StackSource {
         throw Failure(
             .failedPrecondition,
             "nothing was changed, because the new credentials would also reset \(options): repeat these options, "
-                + "reset them in a command of their own, or upgrade swarmctl, which then keeps them")
+                + "reset them in a request of their own, or add complete=1 to the query")
     }
 }
 

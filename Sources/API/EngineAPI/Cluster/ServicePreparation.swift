@@ -114,7 +114,6 @@ extension EngineAPI {
     ) async throws {
         spec.task.container.registryAuth = try exchange.account(for: spec, of: current, in: tables, warnings: &warnings)
         try await checkLocalImages(of: spec, replacing: current.spec)
-        try await keepShippedFiles(of: current.spec, in: &spec)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
         if spec.task.container.image != current.spec.task.container.image || exchange.query.flag("resolveImage") {
             try await pinImage(of: &spec, replacing: current.spec, exchange, warnings: &warnings)

@@ -196,11 +196,7 @@ extension EngineAPI {
 }
 
 extension Exchange {
-    var specClient: SpecClient {
-        SpecClient(
-            userAgent: request.headers[.userAgent], hasHost: request.head.authority?.isEmpty == false,
-            version: target.version)
-    }
+    var specClient: SpecClient { SpecClient(userAgent: request.headers[.userAgent], version: target.version) }
 
     /// Unlike in Docker, defaults are inserted unless the request declines them, because scripts read them here.
     fileprivate var serviceView: ServiceView {

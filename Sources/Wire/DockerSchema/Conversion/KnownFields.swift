@@ -9,15 +9,11 @@ public enum SpecClient: Hashable, Sendable {
     /// The `User-Agent` of this version's `swarmctl`.
     public static let ownAgent = "swarmctl/\(EngineVersion.current)"
 
-    /// - Parameters:
-    ///   - hasHost: whether the request has a `Host` header. Only `swarmctl` before 0.3.0 sends neither header.
-    ///   - version: the request's API version; nil means the newest.
-    public init(userAgent: String?, hasHost: Bool, version: APIVersion?) {
-        let words = userAgent?.split(separator: "/", maxSplits: 1) ?? []
-        if words.first == "swarmctl" {
-            self = .swarmctl(words.dropFirst().first.flatMap { EngineVersion(String($0)) } ?? EngineVersion(0, 3, 0))
-        } else if userAgent == nil, !hasHost, version == Docker.commonAPIVersion {
-            self = .swarmctl(EngineVersion(0, 2, 0))
+    /// - Parameter version: the request's API version; nil means the newest.
+    public init(userAgent: String?, version: APIVersion?) {
+        let words = userAgent?.split(separator: "/") ?? []
+        if words.count == 2, words[0] == "swarmctl", let release = EngineVersion(String(words[1])) {
+            self = .swarmctl(release)
         } else {
             self = .docker(version ?? Docker.apiVersion)
         }
@@ -52,8 +48,8 @@ struct KnownField: Sendable {
 
     /// The minor version of Docker's API that added it; nil if no version shows that a client knows it.
     var api: Int? = Docker.oldestAPIVersion.minor
-    /// The minor version of the first `swarmctl` that knows it.
-    var release: UInt32 = 1
+    /// The minor version of the first `swarmctl` that knows it, or of the last release, because no earlier one may write.
+    var release: UInt32 = EngineVersion.lastRelease.minor
     var shape = Shape.value
 }
 
@@ -79,12 +75,13 @@ extension KnownField {
         KnownField(shape: .list(members(names, others), keys: keys))
     }
 
-    private static func added(api: Int?, release: UInt32 = 1, _ field: KnownField = KnownField()) -> KnownField {
+    private static func added(
+        api: Int?, release: UInt32 = EngineVersion.lastRelease.minor, _ field: KnownField = KnownField()
+    ) -> KnownField {
         KnownField(api: api, release: release, shape: field.shape)
     }
 
-    /// Fields that Docker added before API 1.37 count as known to all its clients. `swarmctl` 0.1.0 and 0.2.0 cannot be
-    /// told apart, so the fields that 0.2.0 clears explicitly count as added in 0.3.0.
+    /// Fields that Docker added before API 1.37 count as known to all its clients.
     static let service = group(
         "Name Labels Networks",
         [
@@ -109,19 +106,18 @@ extension KnownField {
             "ContainerSpec": container, "Resources": resources, "LogDriver": driver,
             "RestartPolicy": setting("Condition Delay MaxAttempts Window"),
             "Placement": group("Constraints Preferences Platforms", ["MaxReplicas": added(api: 40)]),
-            "Networks": list("Target Aliases", ["IPv4Address": added(api: nil, release: 3)], keys: ["Target"]),
+            "Networks": list("Target Aliases", ["IPv4Address": added(api: nil)], keys: ["Target"]),
         ])
 
     private static let driver = setting("Name Options")
-    private static let amounts = group(
-        "NanoCPUs MemoryBytes", ["Pids": added(api: 41), "GenericResources": added(api: 24, release: 2)])
+    private static let amounts = group("NanoCPUs MemoryBytes GenericResources", ["Pids": added(api: 41)])
 
     /// API 1.52 has the fields for swap, but Docker's Python SDK adopts the server's version without knowing them.
     private static let resources = group(
         "",
         [
-            "Limits": amounts, "Reservations": amounts, "SwapBytes": added(api: nil, release: 2),
-            "MemorySwappiness": added(api: nil, release: 3),
+            "Limits": amounts, "Reservations": amounts, "SwapBytes": added(api: nil),
+            "MemorySwappiness": added(api: nil),
         ])
 
     private static let container = group(
@@ -138,17 +134,17 @@ extension KnownField {
             "Privileges": group(
                 "",
                 [
-                    "NoNewPrivileges": added(api: 44), "Seccomp": added(api: 44, release: 2, setting("Mode Profile")),
-                    "AppArmor": added(api: 44, release: 5, group("Mode", ["Profile": added(api: nil, release: 5)])),
+                    "NoNewPrivileges": added(api: 44), "Seccomp": added(api: 44, setting("Mode Profile")),
+                    "AppArmor": added(api: 44, group("Mode", ["Profile": added(api: nil)])),
                 ]),
-            "HostConfig": added(api: nil, release: 3, hostConfig), "PostStart": hooks, "PreStop": hooks,
+            "HostConfig": added(api: nil, hostConfig), "PostStart": hooks, "PreStop": hooks,
             "PreStart": added(
-                api: nil, release: 9, list("Command Env User WorkingDir Privileged Image", keys: ["Command"])),
+                api: nil, list("Command Env User WorkingDir Privileged Image", keys: ["Command"])),
         ])
 
     private static let file = setting("Name UID GID Mode")
     private static let hooks = added(
-        api: nil, release: 3, list("Command Env User WorkingDir Privileged", keys: ["Command"]))
+        api: nil, list("Command Env User WorkingDir Privileged", keys: ["Command"]))
 
     private static let hostConfig = group(
         "Privileged Devices DeviceCgroupRules PidMode IpcMode UTSMode UsernsMode CgroupnsMode ShmSize MaskedPaths "
@@ -162,16 +158,11 @@ extension KnownField {
             "BindOptions": group(
                 "Propagation",
                 [
-                    "NonRecursive": added(api: 40, release: 3), "CreateMountpoint": added(api: 42),
-                    "ReadOnlyNonRecursive": added(api: 44, release: 3),
-                    "ReadOnlyForceRecursive": added(api: 44, release: 3),
+                    "NonRecursive": added(api: 40), "CreateMountpoint": added(api: 42),
+                    "ReadOnlyNonRecursive": added(api: 44),
+                    "ReadOnlyForceRecursive": added(api: 44),
                 ]),
-            "VolumeOptions": group(
-                "NoCopy",
-                [
-                    "Labels": added(api: 24, release: 2), "DriverConfig": added(api: 24, release: 2, driver),
-                    "Subpath": added(api: 45, release: 2),
-                ]),
-            "TmpfsOptions": group("SizeBytes Mode"), "ImageOptions": added(api: 48, release: 2, group("Subpath")),
+            "VolumeOptions": group("NoCopy Labels", ["DriverConfig": driver, "Subpath": added(api: 45)]),
+            "TmpfsOptions": group("SizeBytes Mode"), "ImageOptions": added(api: 48, group("Subpath")),
         ], keys: ["Type", "Source", "Target"])
 }

@@ -32,6 +32,8 @@ struct TestClient: Sendable {
         var request = HTTPClientRequest(url: url(path))
         request.method = HTTPMethod(rawValue: method)
         for (name, value) in headers { request.headers.add(name: name, value: value) }
+        // The client derives no Host from a socket's path, and would pass for an old swarmctl.
+        if !request.headers.contains(name: "Host") { request.headers.add(name: "Host", value: "localhost") }
         if let raw {
             request.body = .bytes(ByteBuffer(bytes: raw))
         } else if let body {

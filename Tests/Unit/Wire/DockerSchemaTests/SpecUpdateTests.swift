@@ -8,7 +8,7 @@ import Testing
 @Suite struct SpecUpdateTests {
     private static func docker(_ minor: Int) -> SpecClient { .docker(APIVersion(major: 1, minor: minor)) }
     private static let clients =
-        (24...50).map(docker) + (1...EngineVersion.current.minor).map { .swarmctl(EngineVersion(0, $0, 0)) }
+        (24...50).map(docker) + [.swarmctl(.lastRelease), .swarmctl(.current)]
 
     private func update(_ json: some Sequence<UInt8>, by client: SpecClient, of current: ServiceSpec) throws
         -> ServiceSpec
@@ -76,14 +76,12 @@ import Testing
     }
 
     @Test func aClientIsRecognizedByItsHeaders() {
-        func client(_ agent: String?, hasHost: Bool = true) -> SpecClient {
-            SpecClient(userAgent: agent, hasHost: hasHost, version: Docker.commonAPIVersion)
+        func client(_ agent: String?) -> SpecClient {
+            SpecClient(userAgent: agent, version: Docker.commonAPIVersion)
         }
         #expect(client(SpecClient.ownAgent) == .swarmctl(.current))
-        #expect(client("swarmctl") == .swarmctl(EngineVersion(0, 3, 0)))
-        #expect(client(nil, hasHost: false) == .swarmctl(EngineVersion(0, 2, 0)))
         #expect(client(nil) == Self.docker(47) && client("Docker-Client/28.2.2 (linux)") == Self.docker(47))
-        #expect(SpecClient(userAgent: "curl/8", hasHost: true, version: nil) == .docker(Docker.apiVersion))
+        #expect(SpecClient(userAgent: "curl/8", version: nil) == .docker(Docker.apiVersion))
     }
 
     @Test func omittedHostSettingsAndHooksAreKeptAndEmptyOnesCleared() throws {
