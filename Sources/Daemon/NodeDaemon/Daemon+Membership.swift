@@ -31,12 +31,11 @@ extension Daemon {
         }
     }
 
-    /// - Returns: a warning about a part of the request that was not applied, or nil.
-    func join(_ request: JoinRequest) async throws -> String? {
+    func join(_ request: JoinRequest) async throws {
         try await changing { daemon in
             if request.isRenewal {
                 try await daemon.rejoin(request)
-                return nil
+                return
             }
             try daemon.requireOutside()
             let managers = request.managers.isEmpty ? try JoinToken(parsing: request.token).addresses : request.managers
@@ -56,7 +55,6 @@ extension Daemon {
                 throw await failed.takeBack(after: error)
             }
             key.remove()
-            return joining.warning(admission)
         }
     }
 

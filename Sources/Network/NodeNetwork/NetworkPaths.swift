@@ -35,7 +35,7 @@ extension OverlayPeer {
 
 extension NetworkView {
     /// The paths to the peers, sorted by host name. A peer that shares no network with this node never counts as
-    /// silent: nothing needs that path, and a leader before 0.6.0 may not have told the peer of this node.
+    /// silent: nothing needs that path.
     func paths(_ readings: [PathReading], unreachableSince: [NodeID: Instant], now: Instant) -> [NetworkPath] {
         var members = Set(endpoints.map(\.node))
         for allocation in networks.compactMap(\.allocation) { members.formUnion(allocation.nodeAddresses.keys) }

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 /// Encodes the managers' last view, which is stored so that a restarted daemon knows names and peers before a manager
-/// responds.
+/// responds. The daemon also sends these bytes to the running network process, which may be that of an earlier release.
 enum StoredView {
     private static let version: UInt8 = 4
     /// In version 3, services and endpoints have a single virtual IP, or 0 for none.

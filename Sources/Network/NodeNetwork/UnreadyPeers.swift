@@ -46,7 +46,7 @@ struct UnreadyPeers: Sendable {
         let awaited = dependencies(of: own)
         let isStuck = client.isLongUnready || client.followsUnhealthy
         let shown = candidates.filter { name, target in
-            // A leader before 0.7.0 sends no traits.
+            // A view that was stored before 0.7.0 has no traits.
             guard name != own, let ours = traits[own], let theirs = traits[name] else { return true }
             if ours.memberGroup != nil, ours.memberGroup == theirs.memberGroup { return true }
             if !awaited.contains(name), images[own]?.isDisjoint(with: images[name] ?? []) == false { return true }

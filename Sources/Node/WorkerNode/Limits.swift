@@ -5,7 +5,7 @@ enum WorkerLimits {
     static let handoverTimeout = Duration.seconds(180)
     static let handoverInterval = Duration.milliseconds(250)
     static let handoverAnswerPoll = Duration.milliseconds(10)
-    /// Timeout of the leader's first answer, which one before 0.7.0 never sends, and of later ones, as in an election.
+    /// Timeout of the leader's first answer, and of later ones, as in an election.
     static let firstHandoverAnswer = Duration.seconds(3)
     static let nextHandoverAnswer = Duration.seconds(20)
     /// How long a command's container waits for its client, and how often each checks for the other.

@@ -37,7 +37,7 @@ extension AccessJSON {
         public init() {}
     }
 
-    /// A `Docker.Revision` with its author. Older daemons and clients know only the former's fields.
+    /// A `Docker.Revision` with its author.
     public struct Revision: Codable, Hashable, Sendable {
         public var Number: UInt64
         public var Since: String

@@ -86,7 +86,7 @@ public struct SourceView: Codable, Hashable, Sendable {
     public var DeployKey: String?
     /// Only for administrators, and not in lists. It has no token.
     public var Settings: SourceSettings?
-    /// The user name of the stored token; empty if there is no token. Sent with ``Settings``, since 0.6.0.
+    /// The user name of the stored token; empty if there is no token. Sent with ``Settings``.
     public var TokenUser: String?
     /// The path of the webhook. Only for administrators, and not in lists.
     public var Webhook: String?
@@ -126,7 +126,7 @@ public struct SourceSettings: Codable, Hashable, Sendable {
     public var Previews: [String]?
     public var PreviewDomain: String?
     public var PreviewLimit: UInt64?
-    /// This and ``PreviewSecrets`` are kept if they are omitted, as clients before 0.6.0 do.
+    /// This and ``PreviewSecrets`` are kept if they are omitted.
     public var PreviewVariables: [String: String]?
     public var PreviewSecrets: [String]?
     /// Replaces the deploy key and the webhook's secret.

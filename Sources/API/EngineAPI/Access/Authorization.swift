@@ -38,11 +38,6 @@ extension EngineAPI {
         let what = Self.text(method, path)
         _ = try await authorize(try Route(method: method, path: path).access, what, remote: place.standing)
         if let body { try check(try DockerJSON.decode(Docker.ExecCreate.self, from: body), in: place.standing.stack) }
-        guard place.knowsCallers else {
-            throw refuse(
-                what, stack: place.standing.stack,
-                reason: "node \(place.node) serves only administrators until it is upgraded")
-        }
     }
 
     /// Refuses a filter by the value of a hidden label, which would confirm guesses.

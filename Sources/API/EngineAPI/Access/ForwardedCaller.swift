@@ -14,7 +14,7 @@ struct ForwardedCaller: Codable {
     private var commit: String?
     private var isAdministrator: Bool?
 
-    /// The header's value; nil for an administrator, whom a node of 0.5.0 would take for a caller without rights.
+    /// The header's value; nil for an administrator, which is the other node's default.
     ///
     /// - Parameter isForBuilder: also names an administrator and a commit, because the builder records the push.
     static func text(of caller: Caller, isForBuilder: Bool = false) throws -> String? {

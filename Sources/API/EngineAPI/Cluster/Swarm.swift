@@ -129,7 +129,7 @@ extension EngineAPI {
             throw Failure(.invalidArgument, "JoinToken is missing")
         }
         try FrontDoor.checkEntryLabel(in: docker.NodeLabels ?? [:])
-        let warning = try await cluster.join(
+        try await cluster.join(
             JoinRequest(
                 token: token, managers: docker.RemoteAddrs?.filter { !$0.isEmpty } ?? [],
                 listenAddress: docker.ListenAddr ?? "", advertiseAddress: docker.AdvertiseAddr ?? "",
@@ -137,7 +137,7 @@ extension EngineAPI {
                 availability: try NodeAvailability(
                     dockerName: docker.Availability, default: .active, field: "Availability"),
                 labels: docker.NodeLabels ?? [:], isRenewal: isRenewal))
-        return try warning.map { try Reply.json(Docker.JoinAnswer(Warning: $0)) } ?? Reply.empty()
+        return Reply.empty()
     }
 
     private static func checkJoin(_ docker: Docker.SwarmJoin, _ isRenewal: Bool, _ membership: SwarmMembership) throws {

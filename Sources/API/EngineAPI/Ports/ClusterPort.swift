@@ -28,8 +28,7 @@ public protocol ClusterPort: StatePort {
 
     /// Makes this node the first manager of a new cluster.
     func initialize(_ request: InitRequest) async throws -> NodeID
-    /// - Returns: a warning about requested settings that were not applied; nil if there is none.
-    func join(_ request: JoinRequest) async throws -> String?
+    func join(_ request: JoinRequest) async throws
     /// Leaves the cluster. A manager refuses without `force`.
     ///
     /// - Returns: a warning about steps that remain to be done on other nodes; nil if there are none.

@@ -45,12 +45,7 @@ extension KeptLogQuery {
     }
 
     private static func keepers(in tables: ClusterTables, where isWanted: (Node) -> Bool) -> [NodeID] {
-        tables.nodes.sorted.filter { node in
-            guard let version = node.description.flatMap({ EngineVersion($0.engineVersion) }),
-                version >= EngineVersion(0, 7, 0)
-            else { return false }
-            return isWanted(node)
-        }.map(\.id)
+        tables.nodes.sorted.filter(isWanted).map(\.id)
     }
 
     /// When the stack's first deployment began, which separates it from a removed stack of the same name. Nil if it

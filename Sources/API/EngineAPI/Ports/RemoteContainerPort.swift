@@ -25,8 +25,6 @@ public struct ContainerPlace: Hashable, Sendable {
     /// The node's id as text.
     public var node: String
     public var standing = ContainerStanding(nil)
-    /// Whether the node's version applies the rights of a forwarded caller.
-    public var knowsCallers = false
 
     public init(containerID: String?, address: String, node: String) {
         self.containerID = containerID

@@ -42,7 +42,6 @@ extension StatusCommand {
             }
             for outage in event.outages(among: parts) { lines.append("  \(outage.headline(now: now))") }
         }
-        if let reason = list.HistoryIncomplete { lines.append("There may be more: \(reason).") }
         return lines + ["", "Now:"]
     }
 }

@@ -163,18 +163,13 @@ struct JoinCommand: EngineCommand {
         request.DataPathAddr = dataPathAddr
         request.Availability = availability
         if !labels.isEmpty { request.NodeLabels = try FlagValue.pairs(labels) }
-        let answer: [UInt8]
         do {
-            answer = try await engine.send("POST", ["swarm", "join"], [], request)
+            try await engine.send("POST", ["swarm", "join"], [], request)
         } catch var failure as CommandFailure where failure.httpStatus != nil && pasted.lacksAddresses {
             failure.message +=
                 "\nThe token is cut off, or is one of Docker Swarm, whose clusters swarmd cannot join. Copy the whole "
                 + "line that `swarmctl token worker` prints on a manager that runs swarmd"
             throw failure
-        }
-        // Docker's daemon returns an empty body.
-        if !answer.isEmpty {
-            Console.error("WARNING: \(try DockerJSON.decode(Docker.JoinAnswer.self, answer: answer).Warning)")
         }
         let info = try await engine.get(["info"], as: Docker.Info.self)
         let isManager = info.Swarm.ControlAvailable

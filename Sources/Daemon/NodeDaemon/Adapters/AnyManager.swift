@@ -12,10 +12,8 @@ struct AnyManager {
     /// Timeout for each manager.
     let timeout: Duration
 
-    /// - Parameter lacking: completes "an earlier version, which …".
     /// - Throws: ``Failure``: `unimplemented` for a manager that does not know the call, `unavailable` if none answers.
     func ask<Answer: Sendable>(
-        lacking: String = "does not know this request",
         _ call: (NodeConnections.Client, CallOptions) async throws -> Answer
     ) async throws -> Answer {
         var options = CallOptions.defaults
@@ -29,11 +27,6 @@ struct AnyManager {
             } catch let error as RPCError {
                 switch error.code {
                 case .unavailable, .deadlineExceeded, .cancelled: problems.append("\(address): \(error.message)")
-                case .unimplemented:
-                    throw Failure(
-                        .unimplemented,
-                        "the manager at \(address) runs an earlier version, which \(lacking): upgrade it"
-                    )
                 default: throw error.failure
                 }
             }

@@ -169,8 +169,7 @@ struct BackupAdapter: BackupPort {
                 return result
             }
         } catch let error as RPCError {
-            let text = error.code == .unimplemented ? "its swarmd is too old for backups: upgrade it" : error.message
-            throw Failure(error.failure.code, "\(node.hostname): \(text)")
+            throw Failure(error.failure.code, "\(node.hostname): \(error.message)")
         }
     }
 }

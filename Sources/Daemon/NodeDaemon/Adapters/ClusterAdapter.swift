@@ -88,7 +88,7 @@ struct ClusterAdapter: ClusterPort {
     }
 
     func initialize(_ request: InitRequest) async throws -> NodeID { try await daemon.initialize(request) }
-    func join(_ request: JoinRequest) async throws -> String? { try await daemon.join(request) }
+    func join(_ request: JoinRequest) async throws { try await daemon.join(request) }
     func leave(force: Bool) async throws -> String? { try await daemon.leave(force: force) }
 
     // MARK: Lock
@@ -144,25 +144,11 @@ struct ClusterAdapter: ClusterPort {
         // presents only that root. A joiner learns the newest root from there.
         let digest = try cluster.authority.tokenDigest()
         let addresses = tables.nodes.sorted.compactMap(\.manager).sorted { $0.raftID < $1.raftID }.map(\.address)
-        if end != nil { try requireExpiringTokens(tables) }
         func token(_ lasting: String) -> String {
             let secret = end.map { ExpiringSecret.make(from: lasting, until: $0) } ?? lasting
             return JoinToken(rootDigest: digest, secret: secret, addresses: addresses).description
         }
         return TokenPair(worker: token(cluster.tokens.workerSecret), manager: token(cluster.tokens.managerSecret))
-    }
-
-    /// Any manager may lead when the token is used.
-    private func requireExpiringTokens(_ tables: ClusterTables) throws {
-        for node in tables.nodes.sorted where node.spec.role == .manager {
-            guard let text = node.description?.engineVersion, let version = EngineVersion(text),
-                version < ExpiringSecret.since
-            else { continue }
-            throw Failure(
-                .failedPrecondition,
-                "a token that expires needs version \(ExpiringSecret.since) on every manager, and \(node.hostname) "
-                    + "runs \(text): upgrade it first, or use --expires never")
-        }
     }
 
     func rotateToken(of role: NodeRole) async throws {

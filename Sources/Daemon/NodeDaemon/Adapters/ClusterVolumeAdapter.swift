@@ -34,7 +34,7 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
             let client = try runtime.connections.client(to: contact)
             return try await client.ask(call, request, options: options)
         } catch let error as RPCError {
-            throw error.code == .unimplemented ? Failure(.unimplemented, "it runs an earlier version") : error.failure
+            throw error.failure
         }
     }
 
@@ -68,7 +68,6 @@ extension NodeRuntime {
     /// The node's volumes that services name or wait for.
     func namedVolumes() async throws -> [String] { try await askManagers(NodeCalls.namedVolumes, EmptyMessage()) }
 
-    /// - Returns: no names if the managers are too old to tell.
     fileprivate func askManagers<Request>(_ call: NodeCall<Request, ListMessage<String>>, _ request: Request)
         async throws -> [String]
     {
@@ -78,6 +77,7 @@ extension NodeRuntime {
                 try await client.ask(call, request, options: options)
             }.elements
         } catch let failure as Failure where failure.code == .unimplemented {
+            // For 0.9.0: its managers do not know `stoppedUsers`.
             return []
         }
     }

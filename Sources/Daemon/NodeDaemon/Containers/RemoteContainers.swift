@@ -22,7 +22,7 @@ struct RemoteContainers: RemoteContainerPort {
         // A container that is inspected by its task's id also shows the task's fields.
         let called = task.id.description.hasPrefix(name) ? task.id.description : container
         var place = ContainerPlace(containerID: called, address: address, node: id.description)
-        (place.standing, place.knowsCallers) = (ContainerStanding(task), node.knowsCallers)
+        place.standing = ContainerStanding(task)
         return place
     }
 
@@ -30,38 +30,15 @@ struct RemoteContainers: RemoteContainerPort {
         guard let runtime = daemon.runtime, id != runtime.id.description,
             let node = NodeID(id).flatMap({ runtime.manager?.tables.nodes[$0] }), let address = node.agentAddress
         else { return nil }
-        var place = ContainerPlace(containerID: nil, address: address, node: id)
-        place.knowsCallers = node.knowsCallers
-        return place
+        return ContainerPlace(containerID: nil, address: address, node: id)
     }
 
     func connect(to place: ContainerPlace, on loop: any EventLoop) async throws(Failure) -> any Channel {
         guard let runtime = daemon.runtime, let node = NodeID(place.node) else {
             throw Failure(.unavailable, "this node is no longer a manager")
         }
-        if let refusal = runtime.manager?.tables.nodes[node]?.refusalOfTunnels { throw refusal }
         let contact = runtime.manager?.tables.nodes[node]?.contact ?? NodeContact(node: node, address: place.address)
         return try await runtime.connections.tunnel(to: contact, on: loop)
-    }
-}
-
-extension Node {
-    private static let tunnelsSince = EngineVersion(0, 2, 0)
-    private static let callersSince = EngineVersion(0, 5, 0)
-
-    fileprivate var knowsCallers: Bool {
-        description.flatMap { EngineVersion($0.engineVersion) }.map { $0 >= Node.callersSince } ?? false
-    }
-
-    /// The error for a node too old for tunnels, whose responses no client could parse. Nil if it supports them or its
-    /// version is unknown.
-    var refusalOfTunnels: Failure? {
-        guard let version = description.flatMap({ EngineVersion($0.engineVersion) }), version < Node.tunnelsSince else {
-            return nil
-        }
-        return Failure(
-            .failedPrecondition,
-            "node \(hostname) runs \(version), which does not support access to its containers: upgrade it first")
     }
 }
 

@@ -16,10 +16,10 @@ extension Daemon {
         if let tables = runtime.keeper.suspendedTables {
             return .confirmed(paired(ImageNeed.of(keys, on: runtime.id, in: tables)))
         }
-        if runtime.manager.map({ $0.leaderAddress != nil }) ?? true {
-            do { return .confirmed(paired(try await runtime.askForNeeds(of: keys))) } catch {
-                if (error as? Failure)?.code == .unimplemented, runtime.membership.raftID == 0 { return .unsupported }
-            }
+        if runtime.manager.map({ $0.leaderAddress != nil }) ?? true,
+            let needs = try? await runtime.askForNeeds(of: keys)
+        {
+            return .confirmed(paired(needs))
         }
         guard let tables = runtime.manager?.tables, tables.cluster != nil else { return .unanswered }
         return .unconfirmed(paired(ImageNeed.of(keys, on: runtime.id, in: tables)))

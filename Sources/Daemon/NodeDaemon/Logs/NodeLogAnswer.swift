@@ -4,8 +4,8 @@ import DockerSchema
 import EngineAPI
 import Primitives
 
-/// Turns a node's answer to a ``LogsRequest`` into lines. It repeats the node's search, because an older node ignores
-/// `grep` and sends all lines.
+/// Turns a node's answer to a ``LogsRequest`` into lines. It repeats the node's search, which bounds the matches that the
+/// manager keeps, whatever a node sends.
 struct NodeLogAnswer {
     private typealias Search = LogSearch<TaskID, LogLine>
 

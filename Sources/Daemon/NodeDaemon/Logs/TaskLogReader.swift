@@ -126,13 +126,9 @@ struct TaskLogReader: Sendable {
             guard node.status.state == .ready, let contact = node.contact else {
                 throw Failure(.unavailable, "it is \(node.status.state)")
             }
-            // Nodes older than 0.2.0 do not mark the end of the past lines.
-            let version = node.description.flatMap { EngineVersion($0.engineVersion) }
-            let isLive = options.follow && (version.map { $0 < EngineVersion(0, 2, 0) } ?? true)
-            if isLive { exchange.endPast(of: source) }
             let client = try connections.logClient(to: contact)
             let request = LogsRequest(tasks, options, resumingAt: resumed)
-            let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
+            let last = request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in
                 var answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
                 if request.kept != nil { answer.mayAdd = { [manager] in manager.tables.tasks[$0]?.nodeID ?? id == id } }

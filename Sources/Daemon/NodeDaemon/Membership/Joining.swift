@@ -124,13 +124,6 @@ struct Joining {
         }
     }
 
-    /// Returns a warning if the manager did not apply the requested labels.
-    func warning(_ admission: Admission) -> String? {
-        guard !labels.isEmpty, !admission.gaveLabels else { return nil }
-        return "the manager that admitted this node runs an earlier version, which gives no labels to nodes that join: "
-            + "\(Remedy.labelNode) on a manager does"
-    }
-
     /// The new member's credentials.
     func credentials(_ admission: Admission) throws -> Credentials {
         try Credentials(

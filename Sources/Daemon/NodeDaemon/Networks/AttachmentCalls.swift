@@ -17,14 +17,9 @@ struct AttachmentCalls: AttachingManagers {
     }
 
     func attach(_ wanted: [ContainerAttachment]) async throws -> [ContainerAttachment] {
-        do {
-            return try await ask { client, options in
-                try await client.ask(NodeCalls.attach, ListMessage(wanted), options: options)
-            }.elements
-        } catch let failure as Failure where failure.code == .unimplemented && wanted.isEmpty {
-            // Older managers do not support attachments, so there are none to release.
-            return []
-        }
+        try await ask { client, options in
+            try await client.ask(NodeCalls.attach, ListMessage(wanted), options: options)
+        }.elements
     }
 
     private func ask<Answer: Sendable>(
@@ -34,6 +29,6 @@ struct AttachmentCalls: AttachingManagers {
             throw Failure(.failedPrecondition, "this machine is a copy of node \(runtime.id), which has its networks")
         }
         return try await AnyManager(runtime: runtime, subject: "the cluster's networks", timeout: Self.answerTimeout)
-            .ask(lacking: "has no networks for plain containers", call)
+            .ask(call)
     }
 }

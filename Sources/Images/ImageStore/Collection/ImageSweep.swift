@@ -35,8 +35,6 @@ public enum ImageNeeds: Hashable, Sendable {
     case confirmed([String: ImageNeed])
     /// The state of a manager without a leader, which may lack the latest changes.
     case unconfirmed([String: ImageNeed])
-    /// The managers are too old to tell.
-    case unsupported
     case unanswered
 
     /// The greatest need for any of an image's keys; nil if it is unknown. A key without an answer is newer than the
@@ -44,7 +42,7 @@ public enum ImageNeeds: Hashable, Sendable {
     func need(of keys: [String]) -> ImageNeed? {
         switch self {
         case .confirmed(let answers), .unconfirmed(let answers): keys.map { answers[$0] ?? .needed }.max()
-        case .noCluster, .unsupported, .unanswered: nil
+        case .noCluster, .unanswered: nil
         }
     }
 }

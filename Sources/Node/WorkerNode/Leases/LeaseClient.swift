@@ -31,7 +31,7 @@ final class LeaseClient: Sendable {
         case orders([LeaseOrder], from: String)
         /// The managers have removed this node.
         case refused
-        /// A manager runs a version without leases.
+        /// The called node does not let this one ask, or is no manager.
         case unsupported
         case unanswered
     }

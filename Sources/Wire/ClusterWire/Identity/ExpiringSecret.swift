@@ -5,12 +5,8 @@ public import Primitives
 
 /// The secret of a join token that expires: its end, followed by an HMAC of that end under the role's lasting secret.
 ///
-/// Managers store nothing for it, and rotating the role's token revokes it. It has the form of a lasting secret, so
-/// joiners of any version pass it on, and managers before ``since`` refuse it.
+/// Managers store nothing for it, and rotating the role's token revokes it. It has the form of a lasting secret.
 public enum ExpiringSecret {
-    /// The first version whose managers accept it.
-    public static let since = EngineVersion(0, 5, 0)
-
     /// Base-36 digits of the end, in seconds since 1970. The other 18 digits hold 93 bits of the HMAC.
     private static let endDigits = 7
     private static let codeDigits = 18

@@ -86,10 +86,10 @@ extension NodeConnections {
         do {
             return try await client(to: carrier).ask(NodeCalls.reach, ValueMessage(node), options: options).value
         } catch let error as RPCError {
-            let reason = error.code == .unimplemented ? "it runs an earlier version: upgrade it" : error.message
             throw Failure(
                 .unavailable,
-                "it does not answer directly, and the manager at \(carrier.address) cannot pass the call on: \(reason)")
+                "it does not answer directly, and the manager at \(carrier.address) cannot pass the call on: "
+                    + error.message)
         }
     }
 

@@ -14,7 +14,7 @@ public enum CauseFields {
         return [(name, cause.name)] + (fits ? [(subject, cause.subject)] : [])
     }
 
-    /// Nil for the response of a daemon before 0.6.0, of a proxy, or of the registry's API.
+    /// Nil for the response of Docker's daemon, of a proxy, or of the registry's API.
     ///
     /// - Parameter field: returns the value of a header field.
     public static func cause(in field: (String) -> String?) -> Cause? {

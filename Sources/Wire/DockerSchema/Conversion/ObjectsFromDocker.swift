@@ -25,7 +25,7 @@ extension ClusterModel.ClusterSpec {
             throw Failure(.invalidArgument, "Name: a cluster's name is \"default\" and cannot be changed")
         }
         labels = docker.Labels ?? labels
-        // An older manager shows the protections as labels, which its clients send back.
+        // The protections are stored as labels, which a client must not set.
         _ = ClusterModel.Protections(takenFrom: &labels)
         protections.isolatesIngress = docker.Protections?.IsolateIngress ?? protections.isolatesIngress
         protections.usesAppArmor = docker.Protections?.AppArmor ?? protections.usesAppArmor

@@ -137,7 +137,7 @@ extension Docker.TaskStatus {
     /// The moment, in RFC 3339, that the task's standby copy showed; nil for other tasks.
     public var dataTime: String? {
         if let DataTime { return DataTime }
-        // Daemons before 0.5.0 have it in the message only.
+        // A status that was stored before 0.5.0 has it in the message only.
         guard let Message, let range = Message.ranges(of: Self.dataTimePrefix).last else { return nil }
         return String(Message[range.upperBound...])
     }

@@ -23,7 +23,7 @@ extension Docker {
         public var ID: String
         public var Warnings: [String]?
         public var WarningCauses: [String]?
-        /// Not in Docker's API: the service's version after this change. Older daemons omit it.
+        /// Not in Docker's API: the service's version after this change.
         public var Version: ObjectVersion?
         public init(ID: String, Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
             self.ID = ID

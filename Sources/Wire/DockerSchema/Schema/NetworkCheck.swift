@@ -88,9 +88,8 @@ extension Docker {
         public var SendFailures: UInt64?
         /// Oldest first.
         public var Repairs: [Repair]?
-        /// Sorted by host name; nil from releases up to 0.5.0.
+        /// Sorted by host name.
         public var Paths: [Path]?
-        /// Nil from releases up to 0.6.0.
         public var Refused: [Refusal]?
 
         public init(NodeID: String, Hostname: String, Differences: [String]) {

@@ -10,12 +10,10 @@ extension Docker {
         public var Problems: [ClusterProblem]
         /// Why there may be further problems; nil if the list is complete.
         public var Incomplete: String?
-        /// Nil from daemons before 0.7.0, and from a manager that cannot read the state.
+        /// Nil from a manager that cannot read the state.
         public var Advice: [ClusterAdvice]?
-        /// Nil without the parameter `since`, and from daemons before 0.7.0. Oldest first.
+        /// Nil without the parameter `since`. Oldest first.
         public var History: [PastEvent]?
-        /// Why the history lacks problems; nil if it does not.
-        public var HistoryIncomplete: String?
         /// True if the cluster is a drill, and else nil.
         public var Drill: Bool?
         /// The stacks in maintenance, sorted by name; nil if there is none.

@@ -12,7 +12,7 @@ extension Docker {
         public var Services: [ServiceSpec]
         /// Sorted names of the services whose version in this revision has failed; nil if there are none.
         public var Failed: [String]?
-        /// Whether a stack's rollback without a number returns to this revision. Nil for services, and before 0.5.0.
+        /// Whether a stack's rollback without a number returns to this revision. Nil for services.
         public var RollbackTarget: Bool?
 
         public init(Number: UInt64, Since: String, Services: [ServiceSpec]) {

@@ -22,9 +22,9 @@ extension Docker {
         public var Renamed = false
         /// A choice needs `force`, because an unreachable node may still run the task.
         public var NeedsForce = false
-        /// The name of a node that is out of reach, and on which the slot's task was running. Nil before 0.6.0.
+        /// The name of a node that is out of reach, and on which the slot's task was running.
         public var MayRunOn: String?
-        /// The slot waits for a choice even if the node with its data is removed. Nil before 0.6.0.
+        /// The slot waits for a choice even if the node with its data is removed.
         public var Protected: Bool?
         /// Newest first.
         public var Candidates: [SlotCandidate] = []

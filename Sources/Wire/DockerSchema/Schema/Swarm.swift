@@ -136,13 +136,6 @@ extension Docker {
         public init() {}
     }
 
-    /// The response to `POST /swarm/join` if some setting was not applied. Docker's response has no body.
-    public struct JoinAnswer: Codable, Hashable, Sendable {
-        public var Warning: String
-
-        public init(Warning: String) { self.Warning = Warning }
-    }
-
     /// The response to `POST /swarm/leave` if further steps are needed. Docker's response has no body.
     public struct LeaveAnswer: Codable, Hashable, Sendable {
         public var Warning: String

@@ -46,7 +46,6 @@ extension Docker {
         public var SwapLimit: Bool = false
         public var PidsLimit: Bool = false
         public var CPUShares: Bool = false
-        /// Daemons of version 0.1.0 omit it.
         public var CPUSet: Bool?
         public var CpuCfsPeriod: Bool = false
         public var CpuCfsQuota: Bool = false

@@ -138,13 +138,6 @@ import Testing
         }
     }
 
-    @Test func olderNodesServeOnlyAdministrators() async throws {
-        try await TwoTeams.serve(workerKnowsCallers: false) { teams async throws in
-            #expect(try await teams.status(.viewer, "GET /containers/far/json") == 403)
-            #expect(try await teams.status(.admin, "GET /containers/far/json") == 200)
-        }
-    }
-
     @Test func buildsOfDeployersHaveTheScopeOfTheirStack() async throws {
         try await TwoTeams.serve { teams async throws in
             for (role, query) in [

@@ -74,14 +74,14 @@ struct TwoTeams: Sendable {
     }
 
     static func serve(
-        workerKnowsCallers: Bool = true, metrics: (any MetricsPort)? = nil, executesPlans: Bool = false,
+        metrics: (any MetricsPort)? = nil, executesPlans: Bool = false,
         _ body: @Sendable (TwoTeams) async throws -> Void
     ) async throws {
         var teams = try TwoTeams(metrics: metrics)
         defer { try? FileManager.default.removeItem(atPath: teams.folder) }
         let task = try await teams.fill()
         var place = ContainerPlace(containerID: "far", address: teams.workerSocket, node: workerID.description)
-        (place.standing, place.knowsCallers) = (ContainerStanding(task), workerKnowsCallers)
+        place.standing = ContainerStanding(task)
         let manager = teams.api(teams.cluster, teams.containers, remote: Worker(far: place))
         manager.remoteExecs.note(ByteBuffer(string: "{\"Id\":\"\(teams.farExec)\"}"), at: place)
         let worker = teams.api(

@@ -116,12 +116,11 @@ public actor FakeCluster: ClusterPort {
         return NodeID(value: 77)
     }
 
-    public func join(_ request: JoinRequest) throws -> String? {
+    public func join(_ request: JoinRequest) throws {
         guard request.token == tokens.worker else { throw Failure(.unauthenticated, "the token is not valid") }
         hasRenewed = request.isRenewal
         member.state = .active
         joinedLabels = request.labels
-        return request.labels["old"].map { "the label old=\($0) is not known here" }
     }
 
     public func leave(force: Bool) throws -> String? {

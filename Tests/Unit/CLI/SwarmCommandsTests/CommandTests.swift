@@ -130,10 +130,10 @@ import Testing
             let left = try await swarmctl("leave", "--force", on: engine)
             #expect(left.status == 0 && left.stderr.hasSuffix("WARNING: remove it there\n"), "\(left)")
             let joined = try await swarmctl(
-                "join", "--label", "zone=eu", "--label", "old=1", "-", on: engine, input: "SWMTKN-worker-2\n")
+                "join", "--label", "zone=eu", "--label", "rack=1", "-", on: engine, input: "SWMTKN-worker-2\n")
             #expect(joined.stdout == "This node joined a swarm as a worker.\n", "\(joined)")
-            #expect(joined.stderr == "WARNING: the label old=1 is not known here\n")
-            #expect(await engine.cluster.joinedLabels == ["zone": "eu", "old": "1"])
+            #expect(joined.stderr == "")
+            #expect(await engine.cluster.joinedLabels == ["zone": "eu", "rack": "1"])
             let elsewhere = try await swarmctl("exec", "web.3", "true", on: engine)
             #expect(
                 elsewhere.stderr

@@ -134,7 +134,6 @@ import Testing
         #expect(KeptMatches.excess(in: Failure(.unavailable, "it is down")) == nil)
     }
 
-    /// An older node would apply `tail` to all lines.
     @Test func aSearchAsksForTheLastMatchesInPlaceOfATail() throws {
         var options = LogOptions(tail: 5)
         options.newest = 3
@@ -145,7 +144,7 @@ import Testing
         #expect(LogsRequest([], options, resumingAt: .zero).lastMatches == nil)
     }
 
-    @Test func theLinesOfAnOlderNodeAreSearchedOnTheManager() throws {
+    @Test func theManagerRepeatsTheSearch() throws {
         func frames(_ texts: [(task: UInt128, text: String)], isPastOver: Bool = false) -> LogFrames {
             let frames = texts.map {
                 LogFrame(task: TaskID(value: $0.task), stream: .stdout, timestamp: .zero, data: Array($0.text.utf8))

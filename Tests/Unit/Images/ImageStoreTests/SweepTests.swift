@@ -39,7 +39,7 @@ import Testing
 
     @Test func theCollectorTakesOnlyWhatIsKnownToBeSpare() {
         let doubts: [ImageNeeds] = [
-            .confirmed(["key": .listed]), .unconfirmed(["key": .unneeded]), .unsupported, .unanswered,
+            .confirmed(["key": .listed]), .unconfirmed(["key": .unneeded]), .unanswered,
         ]
         for sweep in Self.collections {
             #expect(taken(by: sweep, Self.unneeded) == [.deployment, .registry, .cluster])

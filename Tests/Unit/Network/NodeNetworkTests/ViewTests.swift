@@ -53,7 +53,7 @@ import Testing
         #expect(try StoredView.decode(StoredView.encode(view)) == view)
     }
 
-    @Test func `A peer's details are stored in the version that 0.5.0 reads`() throws {
+    @Test func `A peer's details are stored in the version that the last release reads`() throws {
         var view = Example.view
         view.peers[0].fallbackEndpoints = ["198.51.100.1:4789", "198.51.100.2:4789"]
         (view.peers[0].isRelay, view.peers[0].hostname) = (true, "n2")

@@ -7,7 +7,6 @@ extension Docker {
         public var id: String
         /// With a leading slash.
         public var name: String
-        /// Nodes before 0.6.0 omit it.
         public var os_type: String? = "linux"
         public var read: String
         public var preread: String

@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func olderJoinersPassItOnAndOlderManagersRefuseIt() throws {
+    @Test func itFitsIntoATokenAndIsNoLastingSecret() throws {
         let secret = ExpiringSecret.make(from: tokens.workerSecret, until: end)
         let token = JoinToken(rootDigest: String(repeating: "0", count: 50), secret: secret, addresses: [])
         #expect(try JoinToken(parsing: token.description) == token)
