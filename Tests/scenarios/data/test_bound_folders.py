@@ -105,7 +105,7 @@ class OtherFolders(DiskCase):
         self.set("n1", "pause")
         self.up(
             one=service(f"{self.disk}/one:/d"),
-            two=service(f"{self.disk}/two:/d", script=COUNT, deploy={"replicas": 2}),
+            two=service(f"{self.disk}/two:/d", deploy={"replicas": 2}),
             file=service(f"{self.disk}/file:/d/log"),
             reader=service(f"{self.disk}/two:/d:ro"),
             shared=service(f"{self.folder}/shared:/d", script=COUNT),

@@ -161,6 +161,75 @@ class WrittenFolders(CheckoutCase):
             self.assertEqual((self.places(key), self.starts(key)), (["n1"], 1))
 
 
+class ReplicasWithWrittenFolders(CheckoutCase):
+    managers, workers = 1, 2
+    budget_seconds = 120
+
+    def scale(self, replicas: int, *keys: str) -> str:
+        return self.swarmctl("service", "scale", *(f"{self.name}_{key}={replicas}" for key in keys)).output
+
+    def test_replicas_join_their_folder_and_leave_it_together(self) -> None:
+        self.write("shared/log", "")
+        free = {
+            "cache": self.checkout("cache", **{"x-sticky": False}),
+            "config": self.checkout("config", "cat /d/settings"),
+            "share": service(f"{self.folder}/shared:/d", script=COUNT),
+        }
+        held = {
+            "web": self.checkout("web"),
+            "reader": service(f"{self.disk}/web:/d:ro"),
+            "vault": self.checkout("vault"),
+        }
+        self.set("n3", "pause")
+        self.begin_on_n2(**free, **held)
+        self.set("n3", "active")
+        self.up(**free, **held, logs=self.checkout("logs", deploy={"replicas": 3}))
+        self.becomes(lambda: [self.starts(key) for key in held], [1, 1, 1])
+
+        said = self.scale(3, *free, *held)
+        self.assertEqual([self.places(key) for key in held], [["n2"] * 3] * 3)
+        self.assertEqual([self.places(key) for key in (*free, "logs")], [["n1", "n2", "n3"]] * 4)
+        self.assertIn(f"{self.name}_web run on node n2, because they share the folder {self.disk}/web", said)
+        self.assertNotRegex(said, "replicas of .*_(cache|config) run")
+        self.swarmctl("service", "update", "--force", "--update-parallelism=3", f"{self.name}_web")
+        self.becomes(lambda: self.starts("web"), 6)
+
+        self.addCleanup(self.set, "n2", "active")
+        notice = self.swarmctl("node", "drain", "n2").stderr
+        self.assertEqual({key for key in (*free, *held, "logs") if f"{self.name}_{key} stops: " in notice}, set(held))
+        self.becomes(lambda: self.swarmctl("ps", "-q", node="n2").text, "")
+        self.becomes(lambda: [len(self.places(key)) for key in (*free, "logs")], [3] * 4)
+        for key in held:
+            self.says(key, "differs")
+        self.copy("web", "n1")
+        self.becomes(lambda: [self.places(key) for key in ("web", "reader")], [["n1"] * 3] * 2)
+        self.becomes(lambda: self.starts("web"), 9)
+        self.swarmctl("volume", "release", f"{self.name}_vault", "n2")
+        self.becomes(lambda: self.starts("vault"), 3)
+        self.assertIn(self.places("vault"), (["n1"] * 3, ["n3"] * 3))
+
+        # The folder that they have left is outdated.
+        self.set("n2", "active")
+        self.drain("n1")
+        self.says("web", "on node n1, which is drained")
+        self.becomes(lambda: self.places("web"), [])
+
+    def test_replicas_wait_for_their_lost_node_unless_they_were_spread(self) -> None:
+        web = self.checkout("web", deploy={"replicas": 2})
+        self.set("n3", "pause")
+        self.begin_on_n2(web=web)
+        self.up(web=web, logs=self.checkout("logs", deploy={"replicas": 2}))
+        self.assertEqual(self.places("logs"), ["n1", "n2"])
+        self.set("n3", "active")
+        self.kill("n2")
+        self.addCleanup(self.start, "n2")
+        self.becomes(lambda: self.places("logs"), ["n1", "n3"])
+        self.says("web", "n2, which is down")
+        self.swarmctl("volume", "release", f"{self.name}_web", "n2")
+        self.becomes(lambda: self.starts("web"), 2)
+        self.assertIn(self.places("web"), (["n1"] * 2, ["n3"] * 2))
+
+
 @slow
 class WrittenFoldersBesideVolumes(CheckoutCase):
     budget_seconds = 200
