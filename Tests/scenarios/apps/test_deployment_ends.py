@@ -2,11 +2,26 @@
 
 import json
 import re
+import shutil
+import unittest
 
 from deployments import ROLLBACK, DeploymentCase, service
 
-from harness import IMAGE, eventually, slow
+from harness import IMAGE, eventually, slow, wait_for
 from harness.forge import Repository
+
+HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
+PROXY = """
+defaults
+  mode http
+  timeout connect 1m
+  timeout client 10m
+  timeout server 10m
+listen proxy
+  bind unix@{own}
+  http-request deny if {{ path_reg /deployments }}
+  server swarmd unix@{daemon}
+"""
 
 
 @slow
@@ -16,6 +31,17 @@ class StoppedDeployments(DeploymentCase):
     def problems(self) -> list[str]:
         lines = self.swarmctl("status", must_succeed=False).stdout.splitlines()
         return [line for line in lines if re.match(rf"[A-Z]+: .*\b{self.name}[ _]", line)]
+
+    @unittest.skipUnless(HAPROXY, "there is no haproxy: make test-deps")
+    def test_proxy_that_blocks_deployments_stops_one_before_any_change(self) -> None:
+        own, daemon = self.folder / "proxy.sock", self.bed.socket().removeprefix("unix://")
+        self.spawn([HAPROXY, "-db", "-f", self.write("proxy.cfg", PROXY.format(own=own, daemon=daemon))])
+        wait_for("the proxy listens", own.exists)
+        words = "stack", "deploy", "-c", self.write("compose.yml", {"services": {"web": service(1)}}), self.name
+        refused = self.execute(self.lab.swarmctl, "-H", f"unix://{own}", *words, must_succeed=False)
+        self.assertEqual((refused.status, self.versions()), (1, {}))
+        self.assertIn("nothing was deployed, because a proxy blocks the routes below /stacks", refused.output)
+        self.assertNotIn(self.name, self.swarmctl("network", "ls").stdout)
 
     def test_retry_goes_on_with_the_hook_of_a_cancelled_deployment(self) -> None:
         self.half_deployed()

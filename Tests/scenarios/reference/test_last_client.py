@@ -1,15 +1,15 @@
-"""The last release's swarmctl deploys with today's managers, as CI jobs do during an upgrade."""
+"""During an upgrade, swarmctl and the managers deploy together if one of them is of the last release."""
 
 from pathlib import Path
 
-from harness import IMAGE, LabCase, Result, releases
+from harness import IMAGE, LabCase, Result, releases, slow
 
 # Each hook and task notes its start. `web` notes whether `db` was healthy by then.
 DB = "rm -f /test/up; sleep 1; echo db $$V >>/test/log; touch /test/up; exec sleep 999"
 WEB = "[ $$V != broken ] || exit 1; { [ -e /test/up ] || echo early; echo web $$V; } >>/test/log; exec sleep 999"
 
 
-class ClientOfTheLastRelease(LabCase):
+class DeployerCase(LabCase):
     budget_seconds = 100
 
     def stack(self, client: list[object], *words: object, **options: object) -> Result:
@@ -56,12 +56,37 @@ class ClientOfTheLastRelease(LabCase):
         failed = self.stack([*client], *deploy, must_succeed=False, FOLDER="/missing")
         self.assertEqual((failed.status, services()), (2, ["db", "web"]))
         self.assertIn("No such file", failed.output)
-        self.stack([*client], *deploy, FOLDER="/")
+        self.assertIn(f"Removing service {self.name}_db", self.stack([*client], *deploy, FOLDER="/").stdout)
         self.assertEqual(services(), ["api"])
         self.assertIn("serving", self.stack([*client], "logs").stdout)
         self.assertEqual(self.execute(*client, "service", "logs", "--raw", f"{self.name}_api").text, "serving")
         self.stack([*client], "rollback")
         self.assertEqual(services(), ["db", "web"])
 
+
+class ClientOfTheLastRelease(DeployerCase):
     def test_it_deploys_rolls_back_and_prunes(self) -> None:
         self.check_endings(releases.programs() / "swarmctl", "-H", self.bed.socket())
+
+
+@slow
+class LeaderOfTheLastRelease(DeployerCase):
+    at_once = 2
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), releases.programs()
+        super().setUpClass()
+
+    def test_it_rolls_back_and_prunes_at_the_verdict_of_todays_client(self) -> None:
+        self.check_endings(self.current / "swarmctl", "-H", self.bed.socket())
+
+    def test_a_deployment_without_a_rollback_keeps_its_hook_and_prunes_a_network(self) -> None:
+        client = [self.current / "swarmctl", "-H", self.bed.socket()]
+        label = f"com.docker.stack.namespace={self.name}"
+        self.execute(*client, "network", "create", "--driver=overlay", "--label", label, f"{self.name}_old")
+        web = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL", "x-pre-deploy": "echo migrated"}
+        path = self.write("compose.yml", {"services": {"web": web}})
+        deployed = self.stack(client, "deploy", "--resolve-image=never", "--on-failure=keep", "--prune", "-c", path)
+        self.assertIn(f"Removing network {self.name}_old", deployed.stdout)
+        self.assertIn("migrated", self.stack(client, "export").stdout)
