@@ -128,8 +128,8 @@ class Applications(CatalogueCase):
         self.offer(template(self.name))
         host = f"{self.name}.test"
         [password] = re.findall(r"the password (\w+)", self.install(self.name, "--host", host, "--protect").text)
-        self.becomes(lambda: self.answer(host)[0], 401)
-        visit = ("curl", "-s", "-H", f"Host: {host}", "127.0.0.1", "-u")
+        self.becomes(lambda: self.answer(host)[0], 308)
+        visit = ("curl", "-s", "--insecure", "--noproxy", "*", "--connect-to", "::127.0.0.1:", f"https://{host}", "-u")
         self.becomes(lambda: self.on("n1", *visit, f"admin:{password}").text, f"site of {host}")
         self.assertIn("401", self.on("n1", *visit, "admin:wrong", "-i").text)
 

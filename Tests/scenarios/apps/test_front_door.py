@@ -492,7 +492,7 @@ class ChangedPasswords(LabCase):
             return door.getresponse().status
 
     def test_they_are_in_force_when_the_deployment_returns(self) -> None:
-        route = {"host": "site.test", "port": 80, "auth": "users"}
+        route = {"host": "site.test", "port": 80, "auth": "users", "certificate": "none"}
         web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "x-http": route}
         web["deploy"] = {"update_config": {"monitor": "100ms"}}
         hashed = self.execute("htpasswd", "-nbB", "user", "secret").text.removeprefix("user")

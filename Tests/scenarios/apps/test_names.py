@@ -109,6 +109,21 @@ class NamesAndPorts(TrafficCase):
         self.swarmctl("node", "update", "--availability=active", "n3")
         self.swarmctl("stack", "rm", "kept")
 
+    def test_single_replica_has_one_address_which_outlasts_scaling(self) -> None:
+        """nginx takes two addresses for two servers, and shuns both for 10 s after a request during a restart."""
+        self.swarmctl("network", "create", "single")
+        self.create_service("only", "--network=single", "--init", IMAGE, "sh", "-c", SERVE)
+        askers = self.start_askers("ask-single", "single")
+        (address,) = set().union(*(self.await_addresses("only", 1, node, pid) for node, pid in askers.items()))
+        self.swarmctl("service", "scale", "only=2")
+        both = self.await_addresses("only", 2, "n1", askers["n1"])
+        self.assertIn(address, both)
+        self.becomes(lambda: self.count_servers(address, "n1", askers["n1"]), 2)
+        self.swarmctl("service", "scale", "only=1")
+        self.becomes(lambda: self.resolve("only", "n1", askers["n1"]), {address})
+        self.becomes(lambda: [self.count_servers(cached, "n1", askers["n1"]) for cached in both], [1, 1])
+        self.swarmctl("service", "rm", "only", "ask-single")
+
     def logs(self, service: str) -> str:
         return self.swarmctl("service", "logs", "--raw", service).output
 

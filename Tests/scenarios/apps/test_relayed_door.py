@@ -174,8 +174,10 @@ class RelayedDoor(RelayCase):
         self.fails_with(taken, self.create_service, "b", "--http=shop.test", WEB_IMAGE)
 
     def test_routes_guard_their_requests(self) -> None:
-        route = {"host": "shop.test", "path": "/other-service", "auth": "users"}
-        self.deploy_shop({"x-http": GUARDED_ROUTES}, other={"command": "busybox httpd -f -p 8080", "x-http": route})
+        plain = {"certificate": "none"}
+        route = {"host": "shop.test", "path": "/other-service", "auth": "users"} | plain
+        routes = [guarded | plain for guarded in GUARDED_ROUTES]
+        self.deploy_shop({"x-http": routes}, other={"command": "busybox httpd -f -p 8080", "x-http": route})
         self.swarmctl("http", "set", "--trusted-proxy", self.host_address)
         self.await_body("x-original-url: /a", "http://a.shop.test/", "-H", "X-Original-URL: /a")
         self.assertIn("x-a: %[src] 'b' # $c\n", self.get("http://shop.test/").head)

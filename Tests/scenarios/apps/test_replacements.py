@@ -19,7 +19,7 @@ class ReplacementCase(LabCase):
         self.web = f"{self.name}_web"
         pid = self.tasks(f"{self.name}_client")[0]["Status"]["ContainerStatus"]["PID"]
         self.client_namespace = f"/proc/{self.lab.daemon('n1')}/root/proc/{pid}/ns/net"
-        self.becomes(lambda: len(self.virtual_ips()), 2)
+        self.becomes(lambda: len(self.virtual_ips()), min(replicas, 2))
 
     def node_namespace(self, node: str) -> str:
         return f"/proc/{self.lab.daemon(node)}/root/run/swarm/network/node.netns"

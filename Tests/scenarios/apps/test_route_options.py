@@ -20,9 +20,9 @@ ROUTES = [
     {"host": "site.test", "redirect_from": "www.site.test", "redirects": REDIRECTS, "headers": {HSTS: "max-age=9"}},
     {"host": "plain.test", "compress": False},
     {"host": "sticky.test", "sticky": True},
-    {"host": "upload.test", "max_body": BODY_BYTES, "forward_auth": "http://web:80/"},
+    {"host": "upload.test", "max_body": BODY_BYTES, "forward_auth": "http://web:80/", "certificate": "none"},
     {"host": "rate.test", "rate": "5/s"},
-    {"host": "login.test", "auth": "users"},
+    {"host": "login.test", "auth": "users", "certificate": "none"},
     {"host": "bug.test"},
 ]
 VERSIONS = ("--http1.1", "--http2-prior-knowledge")

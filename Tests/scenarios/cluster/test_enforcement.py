@@ -162,7 +162,7 @@ class Enforcement(LabCase):
             {"host": "here.test", "allow": CLIENT},
             {"host": "lost.test", "forward_auth": "http://nobody:8000"},
         ]
-        app = program("n2", [route | {"port": 8000} for route in routes])
+        app = program("n2", [route | {"port": 8000, "certificate": "none"} for route in routes])
         self.deploy(
             {"services": {"app": app, "auth": program("n2", {"host": "auth.test", "port": 8000})}}, stack="site"
         )

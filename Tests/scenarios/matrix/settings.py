@@ -311,8 +311,8 @@ ORCHESTRATION = [
             deploy(update_config={"delay": "300ms", "max_failure_ratio": 0.125}), modes=SERVICES),
     Setting("automatic-rollback", "UpdateConfig.failure_action", deploy(update_config={"failure_action": "rollback"}),
             modes=SERVICES),
-    Setting("web-defaults", "swarm.first-answer swarm.stack.order-fallback swarm.stack.keep-visitors",
-            deploy(labels={"swarm.stack.order-fallback": "stop-first", "swarm.stack.keep-visitors": "true"})
+    Setting("web-defaults", "swarm.first-answer swarm.stack.order-fallback",
+            deploy(labels={"swarm.stack.order-fallback": "stop-first"})
             | {"labels": {"swarm.first-answer": "m@N@.test:22@N@/"}}, modes=SERVICES, needs="route"),
     Setting("rollback-config", "", deploy(rollback_config={"order": "start-first", "delay": "200ms"}), modes=SERVICES,
             excludes="host-network"),
