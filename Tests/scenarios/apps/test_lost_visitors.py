@@ -64,7 +64,8 @@ class Visited(Site):
 class LostVisitors(Visited):
     def test_published_port_gets_no_request(self) -> None:
         """Logstash would store it as an event. This application ends at a request that no visitor has sent."""
-        keys = {"ALLOWED_HOSTS": self.host, "ADMITS": "request['REQUEST_METHOD'] == 'POST' or os.kill(os.getppid(), 15)"}
+        admits = "request['REQUEST_METHOD'] == 'POST' or os.kill(os.getppid(), 15)"
+        keys = {"ALLOWED_HOSTS": self.host, "ADMITS": admits}
         self.is_green(keys, keys)
         self.becomes(self.visit, "200 2")
         self.assertEqual(len(self.bed.get("/tasks", filters={"service": [f"{self.name}_web"]})), 2)
