@@ -191,13 +191,11 @@ package struct StackObjects: Sendable {
         }
     }
 
-    /// Compares one service again, after it may have changed.
-    ///
-    /// - Parameter restarts: whether to replace its tasks even if nothing changed.
-    func step(for service: ServicePlan, _ policy: DeploymentPolicy, restarts: Bool = false) throws -> Step {
+    /// Compares one service with the present one.
+    func step(for service: ServicePlan, _ policy: DeploymentPolicy) throws -> Step {
         let wanted = try wanted(service, resolution: policy.resolution(for: service))
         guard let existing = self.service(named: service.spec.name) else { return .create(wanted.spec) }
-        let (spec, isChange) = comparison.compare(wanted, with: present(existing), restarts: restarts)
+        let (spec, isChange) = comparison.compare(wanted, with: present(existing), restarts: false)
         return isChange ? .update(existing, spec) : .keep(existing, spec)
     }
 

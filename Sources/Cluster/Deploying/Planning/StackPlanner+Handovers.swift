@@ -1,10 +1,10 @@
-public import ClusterModel
+import ClusterModel
 
 /// The ports, hosts and volumes that go from one service to another. A port belongs to one service at a time, so its new
 /// owner gets it in the transaction in which the old one releases it.
 extension StackPlanner {
     /// The services that have a port or host that `spec` wants, but no longer in the files, and the lines to print.
-    public func portGivers(for spec: ServiceSpec) -> (names: [String], moves: [String]) {
+    func portGivers(for spec: ServiceSpec) -> (names: [String], moves: [String]) {
         var (names, moves) = ([String](), [String]())
         guard !spec.ports.isEmpty || spec.hasRoutes else { return (names, moves) }
         for other in wanted.lazy.map(\.spec) where other.name != spec.name {

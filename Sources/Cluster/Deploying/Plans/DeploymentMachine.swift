@@ -4,8 +4,8 @@ import Primitives
 /// Executes a ``DeploymentPlan``: removes what is in the way, waits for former writers, and writes each service once its
 /// dependencies are met and its hook has run. Its ``Ending`` follows the verdict on the services.
 ///
-/// Its state is the list of events, so any shell can continue where another has stopped. The leader is the shell, or
-/// else the client, if the managers are too old or behind a proxy.
+/// Its state is the list of events, so a leader can continue where another has stopped. The client replays the events
+/// to word a wait or a failure.
 public struct DeploymentMachine: Sendable {
     public enum Directive: Hashable, Sendable {
         /// The observation lacks these facts: ask again with them.

@@ -178,7 +178,7 @@ struct DeploymentEnding {
         return .write([.update(next)])
     }
 
-    /// Whether a newer deployment has changed one of its services, or a client without records has gone on with those
+    /// Whether a newer deployment has changed one of its services, or Docker's client has gone on with those
     /// that it left.
     private var isTakenOver: Bool {
         let changed = Set(deployment.changes.map(\.name))
