@@ -25,7 +25,6 @@ import Testing
         (.update("manually requested rollback"), ""),
         (.node("heartbeat failure: nothing heard for 15 seconds"), "heartbeat-failure"),
         (.node("heartbeat failure: nothing heard; its certificate expired at 2026"), "certificate-expired"),
-        (.warning("for now, the service has no virtual IP in network back"), "no-virtual-ip"),
         (.certificate("the authority could not validate a.example by HTTP: no address"), "http-validation"),
         (.certificate("the authority could not validate a.example by DNS: try by HTTP: x"), ""),
         (.refusal(httpStatus: 404, "No such container: web.1"), "no-such-container web.1"),

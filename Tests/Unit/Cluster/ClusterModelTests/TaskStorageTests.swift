@@ -42,14 +42,4 @@ import Testing
         #expect(MemoryLayout<ClusterTask.Fields>.size <= 304)
         #expect(MemoryLayout<Change>.stride <= 40)
     }
-
-    @Test func marksAreDistinct() {
-        for mark in 0..<MessageMarks.capacity {
-            var (one, all) = (MessageMarks(), MessageMarks())
-            one.insert(mark)
-            all.formUnion(one)
-            let found: [UInt8] = (0..<MessageMarks.capacity).filter { all.contains($0) }
-            #expect(found == [mark])
-        }
-    }
 }

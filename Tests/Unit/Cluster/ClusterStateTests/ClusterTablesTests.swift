@@ -103,7 +103,7 @@ import Testing
         #expect(tables.lastRemoval == 14)
     }
 
-    @Test func theFormatIsAtLeastTheLastReleasesAndOnlyRises() throws {
+    @Test mutating func theFormatIsAtLeastTheLastReleasesAndOnlyRises() throws {
         var tables = ClusterTables(objects: [], index: 1, format: 1)
         _ = try tables.apply(Transaction([.create(.service(service("web")))], time: time), at: 2).get()
         #expect(tables.format == StateFormat.lastRelease && !tables.isUpgraded)

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 import Testing
 
