@@ -2,7 +2,7 @@ public import Primitives
 
 /// The `grep` parameter of logs: plain text, which matches regardless of the case of ASCII letters.
 public struct LogPattern: Hashable, Sendable {
-    /// The response header by which a daemon confirms that it has searched. Older daemons ignore `grep`.
+    /// The response header by which a daemon confirms that it has searched.
     public static let header = "X-Swarm-Grep"
 
     public let text: String

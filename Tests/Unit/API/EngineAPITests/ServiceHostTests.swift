@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import EngineFakes
 import Testing
@@ -5,7 +6,10 @@ import Testing
 /// Host settings of services, which Docker's clients do not know.
 @Suite struct ServiceHostTests {
     /// Docker's CLI 29 sends `rollback=none`. Only swarmctl removes a port's address by omitting it.
-    @Test(arguments: [("Docker-Client/29.0.0 (linux)", "127.0.0.1"), ("swarmctl", nil), (SpecClient.ownAgent, nil)])
+    @Test(arguments: [
+        ("Docker-Client/29.0.0 (linux)", "127.0.0.1"), ("swarmctl/\(EngineVersion.lastRelease)", nil),
+        (SpecClient.ownAgent, nil),
+    ])
     func aPortKeepsItsAddressUnlessTheClientKnowsIt(agent: String, address: String?) async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
@@ -21,27 +25,6 @@ import Testing
             #expect(try await send("/v1.50/services/web/update?rollback=none&version=\(version)", "") == 200)
             let service = try await client.get("/services/web").decoded(Docker.Service.self)
             #expect(service.Spec.EndpointSpec?.Ports?.map(\.HostIP) == [address])
-        }
-    }
-
-    /// Like those two releases, the test's client sends neither `User-Agent` nor `Host`.
-    @Test(arguments: [("", "x"), (#","VolumeOptions":{"Labels":{"a":"b"}}"#, nil)])
-    func theFirstSwarmctlKeepsASubpathThatTheSecondRemoves(options: String, subpath: String?) async throws {
-        try await FakeEngine.serve { engine in
-            let client = TestClient(engine: engine)
-            func send(_ path: String, _ options: String) async throws -> TestClient.Answer {
-                let json = """
-                    {"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"web:1",
-                     "Mounts":[{"Type":"volume","Source":"v","Target":"/v"\(options)}]}}}
-                    """
-                return try await client.send("POST", "/v1.47" + path, raw: Array(json.utf8))
-            }
-            #expect(try await send("/services/create", #","VolumeOptions":{"Subpath":"x"}"#).status == 201)
-            let version = try await client.get("/services/web").decoded(Docker.Service.self).Version.Index
-            let answer = try await send("/services/web/update?version=\(version)", options)
-            #expect(answer.status == 200 && answer.text.contains("Subpath is kept") == (subpath != nil))
-            let spec = try await client.get("/services/web").decoded(Docker.Service.self).Spec
-            #expect(spec.TaskTemplate?.ContainerSpec?.Mounts?.first?.VolumeOptions?.Subpath == subpath)
         }
     }
 
