@@ -57,6 +57,10 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     case hook = "swarm.pre-deploy"
     /// Stored by 0.8.0 and 0.9.0, and without effect.
     case keepVisitors = "swarm.stack.keep-visitors"
+    /// With `true`, a crash of a new task ends its update with a rollback instead of a pause, where no data is at risk.
+    case undoesCrashes = "swarm.stack.undo-crashes"
+    /// With `true`, the service's ``rebalance`` is no default, although it has the default's value.
+    case statedRebalance = "swarm.stack.stated-rebalance"
     case optionalEgress = "swarm.optional-egress"
     case relativeBinds = "swarm.stack.relative"
     case sharingGroup = "swarm.stack.group"
@@ -126,6 +130,8 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .folder: Row([.service], .text, .client)
         case .hook: Row([.service], .name, .client)
         case .keepVisitors: Row([.service], .boolean, .client)
+        case .undoesCrashes: Row([.service], .boolean, .client)
+        case .statedRebalance: Row([.service], .boolean, .client)
         case .optionalEgress: Row([.container], .boolean, .client)
         case .relativeBinds: Row([.service], .paths, .client)
         case .sharingGroup: Row([.service], .text, .client)

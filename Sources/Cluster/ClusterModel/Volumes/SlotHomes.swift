@@ -29,14 +29,17 @@ extension ServiceSpec {
         if let label = labels[SlotHomes.label] { return label == "true" ? .firm : .none }
         guard case .replicated(let replicas) = mode, replicas <= ModelLimits.homesPerService else { return .none }
         guard replicas > 1 else { return .firm }
-        // Rebalancing frees the writers of a named volume, except for databases. No edition sets the label for those.
+        // Rebalancing frees the writers of a named volume, except for databases. No default sets the label for those.
         guard labels[Rebalance.label] != nil, !task.container.runsDatabaseServer else { return .preferred }
         return task.container.mounts.contains { $0.folderName != nil && !$0.readOnly } ? .none : .preferred
     }
 
-    /// The value of ``Rebalance/label`` that an edition fills in. It moves no task that mounts a local volume.
+    /// The value of ``Rebalance/label`` that a deployment fills in. It moves no task that mounts a local volume.
     public static let defaultRebalance = "2m"
-    public var hasDefaultRebalance: Bool { labels[Rebalance.label] == Self.defaultRebalance }
+    /// The mark is on the stated value, because the default that was stored before 0.10.0 has none.
+    public var hasDefaultRebalance: Bool {
+        labels[Rebalance.label] == Self.defaultRebalance && labels[OwnLabel.statedRebalance.name] != "true"
+    }
 
     /// Whether each of several replicas has a local volume of its own, and no label says how long to wait for it.
     public var hasReplicaVolumes: Bool {
