@@ -24,6 +24,8 @@ struct PortMonitor: Sendable {
     private var verdict = ServingRule.Verdict.serves
     /// Whether the task has passed the rule. It keeps its clients from then on, whichever ports it closes.
     private(set) var hasPassed: Bool
+    /// Whether it got clients without a first answer. It is asked further, since its successor must answer if it does.
+    private var isLate: Bool = false
     /// Set while the task has left its clients to others, because its sidecar has closed all entry ports.
     private var hasYielded = false
 
@@ -65,10 +67,13 @@ struct PortMonitor: Sendable {
     mutating func dueProbe(now: Instant) -> Readiness? {
         guard mayAsk else { return nil }
         if let port = visitors?.port, open.contains(port) { return visitors?.dueProbe(now: now) }
-        return hasPassed || unansweredPort == nil ? nil : firstAnswer?.dueProbe(now: now)
+        guard unansweredPort != nil, !hasPassed || isLate && now - startedAt < ModelLimits.startPeriod else {
+            return nil
+        }
+        return firstAnswer?.dueProbe(now: now)
     }
 
-    var hasRequest: Bool { !hasPassed && unansweredPort != nil || visitors?.isFinished == false }
+    var hasRequest: Bool { (!hasPassed || isLate) && unansweredPort != nil || visitors?.isFinished == false }
 
     /// Before the dependencies listen, a request is sent only if clients are kept away until its answer.
     private var mayAsk: Bool { !awaitsDependency || !verdict.takesClients && verdict.awaited.isSubset(of: open) }
@@ -93,7 +98,7 @@ struct PortMonitor: Sendable {
     func scanDelay(among count: Int, now: Instant) -> Duration {
         let age = now - startedAt
         let share = AgentLimits.portScanInterval * count
-        if verdict != .serves {
+        if verdict != .serves || isLate && hasRequest && age < ModelLimits.startPeriod {
             let usual = AgentLimits.awaitedPortScanInterval
             if age < AgentLimits.listenTimeout { return max(AgentLimits.portScanInterval, min(age / 2, usual)) }
             return max(usual, min(share, ModelLimits.readinessStartInterval))
@@ -117,14 +122,10 @@ struct PortMonitor: Sendable {
                 routed: routed, entry: entry, predecessor: record.task.predecessorPorts, isChecked: isChecked,
                 version: record.task.serviceVersion, isOnLoopback: onLoopbackSince != nil)
             let age = (now - startedAt) + waited
-            verdict = rule.verdict(
-                open: open, age: age, openFor: (now - (firstEntryPortAt ?? now)) + waited, otherServes: otherServes)
+            let openFor: Duration = (now - (firstEntryPortAt ?? now)) + waited
+            verdict = rule.verdict(open: open, age: age, openFor: openFor, otherServes: otherServes)
             if verdict == .serves, let port = unansweredPort {
-                let isReturn = !otherServes && record.task.isReturn(at: port)
-                let hasPredecessor = record.task.predecessorPorts != nil
-                verdict = ServingRule.Verdict(takesClients: isReturn, awaited: [port], failsUpdate: hasPredecessor)
-                // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
-                if isReturn, awaitsDependency || firstAnswer?.kindOfFault == .unavailable { verdict = .serves }
+                awaitAnswer(at: port, of: record.task, openFor: openFor, otherServes: otherServes)
             }
             if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }
             if status.isServing {
@@ -147,6 +148,22 @@ struct PortMonitor: Sendable {
             if !open.isEmpty { lastReported = status.container?.listeningPorts }
         }
         return status
+    }
+
+    /// Keeps clients from a task without a first answer: while a task of a version that has answered serves, and otherwise
+    /// for ``AgentLimits/firstAnswerTimeout``.
+    private mutating func awaitAnswer(at port: UInt16, of task: ClusterTask, openFor: Duration, otherServes: Bool) {
+        let isOverdue: Bool = openFor >= AgentLimits.firstAnswerTimeout || waited > .zero
+        let hasAnsweredBefore: Bool =
+            task.predecessorPorts?.admittedAddresses.isEmpty == false || firstAnswer?.predecessorAdmits != nil
+        isLate = isOverdue && !hasAnsweredBefore
+        if isLate { return }
+        let isReturn: Bool = !otherServes && task.isReturn(at: port)
+        // A page for maintenance is no fault. Other errors are still reported, and fail a forced update.
+        if isReturn, awaitsDependency || firstAnswer?.kindOfFault == .unavailable { return }
+        verdict = ServingRule.Verdict(
+            takesClients: isReturn || isOverdue && !otherServes, awaited: [port],
+            failsUpdate: task.predecessorPorts != nil)
     }
 
     /// Names closed routes, and published ports if all are closed, of a program that listens elsewhere.

@@ -21,6 +21,7 @@ import Testing
         var trustsCheck = false
         var lacks: UInt16?
         var firstAnswer: String?
+        var hasAnswered = false
     }
 
     static let rows: [Row] = [
@@ -88,6 +89,7 @@ import Testing
         task.predecessorPorts = row.former.map {
             VersionPorts(taskVersion: 1, ports: $0, hasEntryPort: $0.contains(80), unusedEntryPorts: [82])
         }
+        if row.hasAnswered { task.predecessorPorts?.admittedAddresses = ["shop.test/"] }
         if check == .health { task.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"]) }
         if check == .probe { task.spec.container.readiness = Readiness(.tcp(80)) }
         tell(isServing: !row.isAlone)
@@ -157,6 +159,22 @@ import Testing
         _ = agent.onReadinessAnswer(id, nil, now: start + .seconds(11), wallClock: .zero)
         let late = scan([80], at: 100)
         #expect(!asks(late) && status.isFullyServing && status.error.isEmpty)
+    }
+
+    /// - Parameter hasAnswered: whether the former version is known to answer below 500.
+    @Test(arguments: [true, false], [true, false])
+    mutating func onlyAnOldTaskThatAnswersKeepsClientsFromANewOneForLong(hasAnswered: Bool, isAlone: Bool) {
+        run(Row(routed: [80], former: [80], isAlone: isAlone, firstAnswer: "shop.test:80/", hasAnswered: hasAnswered))
+        for second in [1, 30, 31] {
+            #expect(!status.isServing, "before \(second) s")
+            scan([80], at: second)
+            _ = agent.onReadinessAnswer(id, "503", httpStatus: 503, now: start + .seconds(second), wallClock: .zero)
+        }
+        #expect(status.isServing == (isAlone || !hasAnswered))
+        #expect(status.lacksPort == hasAnswered, "the update waits only for a version that is worse than the former")
+        let asks = scan([80], at: 120).contains { if case .ask = $0 { true } else { false } }
+        _ = agent.onReadinessAnswer(id, nil, now: start + .seconds(120), wallClock: .zero)
+        #expect(asks && status.isFullyServing && status.container?.admittedAddresses == ["shop.test/"])
     }
 
     @Test mutating func aQuickStartIsReportedOnceWithItsPorts() {
