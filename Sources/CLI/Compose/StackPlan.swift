@@ -20,7 +20,7 @@ public struct StackPlan: Hashable, Sendable {
     public var volumeMoves: [VolumeMove]
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
-    /// Whether a failed deployment is rolled back unless the command says otherwise.
+    /// Whether a failed deployment is rolled back as a whole. The command decides that, not the files.
     public var rollsBack = false
     public var nameSource = StackNameSource.argument
     /// The path of the files' folder if the stack has its name, whatever the name's source.

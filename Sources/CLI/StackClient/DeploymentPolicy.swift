@@ -39,7 +39,7 @@ package struct DeploymentPolicy: Sendable {
     /// Whether a crash gets the advice to correct the program or its settings.
     package var blamesSettings: Bool = true
     package var registry = RegistryChoice()
-    /// Nil leaves the choice to the files' edition.
+    /// Nil keeps the changes, except that a service whose new tasks crash goes back by itself.
     package var onFailure: FailureAction?
     /// Whether unchanged jobs run again too.
     package var runsJobs = false

@@ -24,8 +24,6 @@ package struct OneOffCommand {
 
     package init(_ files: StackPlan, _ policy: DeploymentPolicy, _ engine: EngineClient) {
         var plan = files
-        // A dependency may fail until the command has set it up.
-        plan.rollsBack = false
         // It deploys only a part of the files.
         plan.kept = nil
         deployment = StackDeployment(plan, policy, engine)

@@ -20,7 +20,7 @@ package struct StackDeployment: Sendable {
 
     package init(_ files: StackPlan, _ policy: DeploymentPolicy, _ engine: EngineClient) {
         var plan = files
-        plan.rollsBack = policy.onFailure.map { $0 == .rollback } ?? files.rollsBack
+        plan.rollsBack = policy.onFailure == .rollback
         plan.runAwaitedServicesOnce()
         plan.labelDependencies()
         plan.labelFolder()

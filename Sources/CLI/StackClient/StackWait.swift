@@ -99,8 +99,6 @@ struct StackWait {
         let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
         var failure = await mistakes.explained(failure, by: culprits, engine)
         failure.note(progress.obstacles, shown: watch.seenProblems)
-        let tasks = progress.open.flatMap(\.facts.tasks).filter(\.isCurrent)
-        failure.isStuck = !tasks.isEmpty && tasks.allSatisfy(\.isStuck)
         for service in look.services {
             guard let facts = progress.open.first(where: { $0.facts.id == service.ID })?.facts else { continue }
             if let remedy = await engine.remedy(forConstraintsOf: service.Spec, facts) {
@@ -145,13 +143,6 @@ extension EngineClient {
         let requested = try await StackSnapshot(at: name, self).requested
         try await StackWait(engine: self, stack: name, options: wait, requested: requested, watchesRollbacks: true)
             .run()
-    }
-}
-
-extension TaskFacts {
-    /// Whether it cannot start, or its error already says where it has to listen instead.
-    fileprivate var isStuck: Bool {
-        state == .pending || state == .rejected || [.loopback, .otherPort].contains(cause?.listenerFault)
     }
 }
 

@@ -40,8 +40,6 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
         let end = message.firstIndex(of: "\n") ?? message.endIndex
         return "\(message[..<end])\(shownCauses)\(message[end...])\(shownText)"
     }
-    /// Whether a timeout has met only tasks that cannot start, so that a longer one would not help.
-    package var isStuck = false
     /// Whether the client has lost touch with a deployment that the leader may still execute.
     package var isLeftToLeader = false
     /// Set if the daemon went away.

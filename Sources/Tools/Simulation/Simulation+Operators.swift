@@ -208,6 +208,7 @@ extension Simulation {
             spec.rollback = spec.update
         }
         if options.listenerOperations > 0, spec.mode == .global { startFirstWhereItFits(&spec) }
+        if options.listenerOperations > 0, number % 2 == 0 { spec.labels[OwnLabel.undoesCrashes.name] = "true" }
         if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
         if options.kind == .sidecars, chance.percent(40) { spec.mode = .replicated(1) }

@@ -63,8 +63,6 @@ struct ComposeRecord: Codable, Hashable {
     ///   - existing: the services that an earlier attempt has created. Their labels count, as in any later deployment.
     func stack(_ files: StackPlan, pin: Constraint?, existing: Set<String> = []) throws -> StackPlan {
         var plan = files
-        // A rollback would remove the stack, and only the journal may decide that.
-        plan.rollsBack = false
         for (index, service) in plan.services.enumerated() {
             guard let taken = services[service.spec.name] else { continue }
             if !existing.contains(service.spec.name) {

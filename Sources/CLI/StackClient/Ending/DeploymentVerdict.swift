@@ -82,8 +82,6 @@ struct DeploymentVerdict {
 
     /// Has the leader roll a failed deployment back, if it has asked for that.
     func fail(with cause: CommandFailure, _ journal: inout DeploymentJournal) async -> DeploymentOutcome {
-        // The offered commands need the waiting task, so only a stated `--on-failure` takes it away.
-        if cause.awaitsChoice, policy.onFailure == nil { journal.rollsBack = false }
         guard journal.rollsBack, journal.returnPoint != nil else {
             recorder.releaseTurn()
             return .failed(journal.rollsBack ? cause : await withWayBack(cause, journal))
@@ -141,7 +139,7 @@ struct DeploymentVerdict {
         do { view = try await leader.follow(first) } catch { return failure.adding(restoring(journal, error)) }
         guard view.isFinished else {
             let text = "The leader goes on with the rollback: `swarmctl stack wait \(plan.name)` tells its outcome."
-            return withAdvice(failure.adding(view.PartialRollback ?? text), isWhole: false)
+            return failure.adding(view.PartialRollback ?? text)
         }
         if view.RolledBack, view.cause != .cancelled, view.rollbacks(.pending).isEmpty {
             return await awaitFormerServices(after: failure, view, &journal)
@@ -167,7 +165,7 @@ struct DeploymentVerdict {
             if view?.HasPlan != true { try await removeCreatedObjects(journal) }
         } catch {
             if let partial = view?.PartialRollback {
-                return withAdvice(failure.adding("\(partial)\nThe stack does not work yet: \(error)"), isWhole: false)
+                return failure.adding("\(partial)\nThe stack does not work yet: \(error)")
             }
             if (error as? CommandFailure)?.status == .timedOut { return failure.adding(restoring(journal, error)) }
             let failed = failure.adding("The rollback failed: \(error)")
@@ -175,13 +173,13 @@ struct DeploymentVerdict {
             return failed.adding(
                 "To try again, run `swarmctl stack rollback --to \(number) \(plan.name)` on a manager.")
         }
-        if let partial = view?.PartialRollback { return withAdvice(failure.adding(partial), isWhole: false) }
+        if let partial = view?.PartialRollback { return failure.adding(partial) }
         var text: String = "The stack was rolled back: "
         text +=
             journal.requested.isEmpty
             ? "it did not exist before and was removed." : "it is at revision \(journal.returnPoint ?? 0) again."
         if journal.scope.hasMetOthers { text += " What other commands have changed meanwhile stays." }
-        return withAdvice(failure.adding(text), isWhole: true)
+        return failure.adding(text)
     }
 
     /// Removes the networks, secrets and configs that the client has created for a plan of which no service was written.
@@ -197,13 +195,6 @@ struct DeploymentVerdict {
 
     private func restoring(_ journal: DeploymentJournal, _ error: any Error) -> String {
         "The rollback to revision \(journal.returnPoint ?? 0) goes on, and `swarmctl stack ps \(plan.name)` shows it: \(error)"
-    }
-
-    /// Appends the advice for a timeout whose rollback the user has not asked for.
-    private func withAdvice(_ failure: CommandFailure, isWhole: Bool) -> CommandFailure {
-        guard failure.status == .timedOut, !failure.isStuck, policy.onFailure == nil else { return failure }
-        let way = isWhole ? "with a longer --timeout, or with --on-failure keep" : "again with a longer --timeout"
-        return failure.adding("If it is only slow, deploy \(way).")
     }
 
     /// Appends the way back to the failure of a deployment that is not undone.

@@ -37,11 +37,7 @@ struct ExecutionMonitor {
     /// - Throws: ``CommandFailure`` for the event of a failure.
     mutating func take(_ event: DeploymentEvent, _ run: inout Execution) async throws {
         printer.end()
-        if event.kind.isFailure {
-            let failure = await explanation(of: event, &run)
-            let slow = SlowDependencies(steps: run.machine.plan, stack: plan.name, policy: policy, engine: engine)
-            throw await slow.keepStack(after: event, failure, &run.journal)
-        }
+        if event.kind.isFailure { throw await explanation(of: event, &run) }
         note(event, &run)
         guard policy.overrides.newVolumes, [.written, .kept].contains(event.kind),
             run.step(event.subject)?.action != .remove

@@ -77,7 +77,7 @@ extension StackPlanner {
             comparison: objects.comparison)
         (runsJobs, sendsAccounts) = (policy.runsJobs, policy.registry.isSentToNodes)
         (rollsBack, watchesAll, failing) = (plan.rollsBack, policy.onFailure != nil, former.failing)
-        acceptsRepairs = policy.onFailure == nil
+        keepsCrashes = policy.onFailure == .keep
         doorPorts = objects.doorPorts
         facts = Dictionary(former.facts.map { ($0.name, $0) }) { first, _ in first }
     }

@@ -82,6 +82,7 @@ struct SpecOptions: ParsableArguments {
         task.RestartPolicy = try restart.applied(to: task.RestartPolicy)
         spec.TaskTemplate = task
         spec.UpdateConfig = try update.values.applied(to: spec.UpdateConfig)
+        if update.values.action != nil { spec.Labels?[OwnLabel.undoesCrashes.name] = nil }
         spec.RollbackConfig = try rollback.values.applied(to: spec.RollbackConfig)
         if let endpointMode { spec.setEndpointMode(endpointMode) }
     }

@@ -73,18 +73,17 @@ struct StackDeploy: EngineCommand {
     @Flag(help: "With --dry-run: print JSON") var json = false
     @Option(
         help: ArgumentHelp(
-            "What to do if the deployment fails: keep what was done, or rollback the whole stack, which is the default with x-swarm-edition",
+            "What to do if the deployment fails: keep all that was done, or rollback the whole stack (default: only a service whose new tasks crash goes back)",
             valueName: "action"))
     var onFailure = FailureAction.omitted
 
     enum FailureAction: ExpressibleByArgument {
         case keep
         case rollback
-        /// The files' edition decides.
         case omitted
 
         static let allValueStrings = ["keep", "rollback"]
-        var defaultValueDescription: String { self == .rollback ? "rollback" : "keep" }
+        var defaultValueDescription: String { self == .omitted ? "" : "\(self)" }
 
         init?(argument: String) {
             guard Self.allValueStrings.contains(argument) else { return nil }

@@ -9,8 +9,8 @@ public struct StackPlanner {
     /// Whether specs are sent with a registry account, which only the managers can compare.
     public var sendsAccounts = false
     public var rollsBack = false
-    /// Whether a changed command that listens nowhere is a repair by hand, although failures are rolled back.
-    public var acceptsRepairs = false
+    /// Whether a changed service stays changed even if its new tasks crash.
+    public var keepsCrashes: Bool = false
     /// Whether new services are watched strictly (see ``StackWatch``) even if their file has no `monitor`.
     public var watchesAll = false
     /// The names of the services that are failing before the first change.
@@ -146,9 +146,10 @@ public struct StackPlanner {
             return PlannedService(name, existing.isExhausted ? .revive : .keep)
         }
         var step = PlannedService(name, restarts ? .restart : .update, spec: spec)
+        if keepsCrashes { step.spec?.labels[OwnLabel.undoesCrashes.name] = nil }
         step.details = Self.details(from: existing.spec, to: spec)
         let (old, new) = (existing.spec.task.container, spec.task.container)
-        step.mustListen = rollsBack && !acceptsRepairs && (old.command != new.command || old.arguments != new.arguments)
+        step.mustListen = rollsBack && (old.command != new.command || old.arguments != new.arguments)
         return step
     }
 

@@ -147,11 +147,12 @@ extension ClusterTask {
 }
 
 extension ClusterTables {
-    /// Whether the rollback of the service's deployment leaves it at its new image. Its paused update must do so too.
+    /// Whether a rollback that cares for data leaves the service at its new image. Its paused update must do so too.
     func keepsUpgradedDatabase(_ service: Service) -> Bool {
         guard let former = service.previousSpec, let stack = service.spec.stack,
             DataService(service, in: self, now: service.meta.updatedAt)?.hasUpgradedDatabase(of: former) == true
         else { return false }
+        if service.spec.undoesCrashes { return true }
         return deployments(ofStack: stack).filter(\.rollsBack).flatMap(\.changes).contains {
             $0.name == service.spec.name && $0.holds(for: service.spec)
         }

@@ -5,6 +5,9 @@ import Primitives
 /// The last working version of a service whose update is paused or tests a canary. The new version has failed, or has
 /// not proved itself.
 struct FormerVersion {
+    /// How long before an update a replica must not have crashed, to count as working.
+    private static let steadyTime: Duration = .seconds(60)
+
     private let service: Service
     private let tables: ClusterTables
     /// Tasks of an older version that serve, in no particular order.
@@ -21,6 +24,20 @@ struct FormerVersion {
         serving = tables.activeTasks(of: service.id).filter { task in
             task.status.isFullyServing && !task.isCanary
                 && service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
+        }
+    }
+
+    /// Whether the previous spec is a version that has worked, and that still has its volumes.
+    var hasPreviousSpecRun: Bool {
+        guard let previous = service.previousSpec?.task else { return false }
+        let former = tables.tasks(of: service.id).filter { isOutdated($0) && $0.spec.makesSameTask(as: previous) }
+        if former.contains(where: { hasLostVolume($0, in: $0.slotKey) }) { return false }
+        // A crash loop has a task that runs for a moment, or waits for its start.
+        let crashes = former.filter { service.hasEndedBadly($0) && $0.status.cause?.isMachineLoss != true }
+        let began: Timestamp = service.update?.startedAt ?? .zero
+        return former.contains { task in
+            [.running, .shutdown].contains(task.status.state) && !task.status.lacksPort
+                && !crashes.contains { $0.slotKey == task.slotKey && $0.status.timestamp + Self.steadyTime > began }
         }
     }
 

@@ -115,10 +115,12 @@ struct UpdatePass {
         let cause = Cause(UpdateCause.taskFailed, subject: failure.task.id.description)
         if service.isRollingBack {
             write(.rollbackPaused, "rollback paused \(reason)", cause: cause)
-        } else if config.failureAction == .rollback {
-            rollBack(reason, failed: failure.task.id)
-        } else {
-            write(.paused, "update paused \(reason)", cause: cause)
+            return true
+        }
+        switch response(toFailureOf: failure.task) {
+        case .rollBack: rollBack(reason, failed: failure.task.id)
+        case .pause: write(.paused, "update paused \(reason)", cause: cause)
+        case .awaitOthers: break
         }
         return true
     }

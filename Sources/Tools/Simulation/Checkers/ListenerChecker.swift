@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Primitives
 
 /// Checks that a version that never listens does not take a published port over from one that did.
 struct ListenerChecker {
@@ -29,6 +30,16 @@ struct ListenerChecker {
         throw .safety("task \(task.id) of \(spec.name) waits for its old task to stop, although it needs no room")
     }
 
+    /// Checks that a service that has not asked for a rollback goes back by itself only after a task has ended.
+    private func checkReturn(from old: Service, to new: Service, _ tables: ClusterTables) throws(Violation) {
+        guard old.update?.state == .updating, old.spec.update.failureAction == .pause, !old.isTestingCanary,
+            new.update?.state == .rollbackStarted, new.previousSpec == nil,
+            let culprit = new.update?.statedCause.flatMap({ TaskID($0.subject) }).flatMap({ tables.tasks[$0] })
+        else { return }
+        if old.spec.labels[OwnLabel.undoesCrashes.name] != nil, culprit.status.state.isTerminal { return }
+        throw .safety("the update of \(new.spec.name) is undone unasked, and its task \(culprit.id) has not crashed")
+    }
+
     mutating func check(_ change: StateChange, _ tables: ClusterTables, _ coverage: CoverageCounter) throws(Violation) {
         switch (change.before, change.after) {
         case (nil, .task(let task)):
@@ -40,6 +51,7 @@ struct ListenerChecker {
             }
         case (.task(let task), nil): unfit.remove(task.id)
         case (.service(let old), .service(let new)):
+            try checkReturn(from: old, to: new, tables)
             guard old.update?.state == .updating, old.spec.update.failureAction != .continue,
                 let task = tables.tasks(of: new.id).first(where: {
                     unfit.contains($0.id) && $0.serviceVersion == old.taskVersion && $0.desiredState == .running

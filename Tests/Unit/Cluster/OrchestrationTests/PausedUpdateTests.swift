@@ -59,6 +59,57 @@ import Testing
         #expect(serving(world, web) == [String](repeating: "v2", count: Int(replicas)))
     }
 
+    private func undoCrashes(_ spec: inout ServiceSpec) { spec.labels[OwnLabel.undoesCrashes.name] = "true" }
+
+    @Test(arguments: [1, 3], UpdateOrder.allCases)
+    func aDeployedServiceGoesBackByItselfAfterACrash(replicas: UInt64, order: UpdateOrder) throws {
+        var (world, web) = try updating(replicas: replicas) {
+            undoCrashes(&$0)
+            $0.update.order = order
+        }
+        for _ in 0..<30 { try step(&world, failing: "v2") }
+        #expect(try world.stored(web).update?.state == .rollbackCompleted)
+        #expect(try world.stored(web).spec.task.container.image == "v1")
+        #expect(serving(world, web) == [String](repeating: "v1", count: Int(replicas)))
+    }
+
+    @Test func aServiceDoesNotGoBackToAVersionThatCrashedToo() throws {
+        var (world, web) = try running(replicas: 1, change: undoCrashes)
+        for _ in 0..<3 {
+            try world.observe(world.active(web)[0], .failed, error: "task: non-zero exit (1)")
+            while serving(world, web).isEmpty { try step(&world) }
+        }
+        try world.update(web) { $0.task.container.image = "v2" }
+        for _ in 0..<15 { try step(&world, failing: "v2") }
+        #expect(try world.stored(web).update?.state == .paused)
+    }
+
+    /// The first replica runs the new image, and may have migrated the database, when the second one crashes.
+    @Test(arguments: [true, false], [true, false])
+    func aNewImageThatRunsBesideADatabaseIsNotUndone(hasDatabase: Bool, crashesToo: Bool) throws {
+        var (world, web) = try running(replicas: 2, change: undoCrashes)
+        if hasDatabase {
+            _ = try world.service("db", mode: .replicated(1)) {
+                $0.task.container.mounts = [Mount(source: .volume(name: "db", copiesImageContent: true), target: "/db")]
+            }
+        }
+        try world.update(web) {
+            $0.task.container.image = "v2"
+            $0.update.parallelism = 2
+            $0.update.monitor = .seconds(20)
+        }
+        while serving(world, web) != ["v2", "v2"] { try step(&world) }
+        let new = world.active(web)
+        try world.observe(new[1], .failed, error: "task: non-zero exit (1)")
+        for _ in 0..<3 { try step(&world) }
+        #expect(world.active(web).contains { $0.id == new[0].id } == hasDatabase)
+        if crashesToo, hasDatabase {
+            try world.observe(world.active(web)[0], .failed, error: "task: non-zero exit (1)")
+        }
+        for _ in 0..<40 { try step(&world) }
+        #expect(try world.stored(web).update?.state == (hasDatabase && !crashesToo ? .paused : .rollbackCompleted))
+    }
+
     /// The previous version's tasks are gone, and their spec with them.
     @Test(arguments: [8080, 8081] as [UInt16]) func aFailedSlotRevertsEvenWithoutTaskHistory(port: UInt16) throws {
         var (world, web) = try running(replicas: 1, history: 0) {
