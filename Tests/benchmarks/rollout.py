@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """rollout.py PROGRAMS: checks whether a web service loses requests during repeated updates and cluster maintenance.
 
-A lab of 3 managers and 2 workers runs a service of REPLICAS (6) tasks that updates start-first. It gets RATE (200)
+A lab of 3 managers and 2 workers runs a service of REPLICAS (6) tasks with default settings. It gets RATE (200)
 requests per second, for at least SECONDS (500) and at least REQUESTS (0) in all, by four routes: from a container by its tasks'
 name, from a container by its own name (resolved only once), and from outside by its published port and by its host
 name. Each route has three lanes: new connections, keep-alive connections, and new connections from reused client ports.
@@ -16,6 +16,7 @@ import json
 import sys
 import tarfile
 import time
+from pathlib import Path
 
 from baseline import in_sequence
 from cluster import HERE, PYTHON, SHORT, Diary, Lab, Load, add_libraries, setting, table
@@ -26,6 +27,7 @@ SECONDS = max(setting("SECONDS", 500.0, 40), REQUESTS / RATE)
 UPDATES = setting("UPDATES", 20, 5)
 REPLICAS = setting("REPLICAS", 6, 6)
 PORT = 8080
+SERVICE = "shop_web"
 # Timeout for a step such as an update, which normally takes seconds.
 STEP_SECONDS = 180
 # How long the killed leader stays down, and how long requests continue after the last step.
@@ -34,30 +36,22 @@ REST_SECONDS = 5
 DRAINED, CLIENT = "n4", "n5"
 
 
-def spec(network):
-    """A web server that answers as soon as it is healthy, and shuts down gracefully."""
-    second = 1_000_000_000
-    rollout = {"Parallelism": 2, "Order": "start-first", "Monitor": second, "FailureAction": "pause"}
-    return {
-        "Name": "web",
+def compose_file():
+    """A web server that answers as soon as it is healthy, and shuts down gracefully. It has no `update_config`."""
+    web = {
+        "image": "box:1", "command": [PYTHON, "-IS", "/web-server.py"], "environment": ["VERSION=0"],
+        "stop_grace_period": "20s",
+        # The container uses the host's Python.
+        "volumes": ["/usr:/usr:ro"],
+        "healthcheck": {
+            "test": ["CMD", "test", "-e", "/tmp/ready"], "interval": "60s", "start_period": "60s",
+            "start_interval": "200ms"},
+        "ports": [f"{PORT}:80"],
         # The host that web-load.py asks for.
-        "Labels": {"swarm.http": "web", "swarm.http.port": "80"},
-        "TaskTemplate": {
-            "ContainerSpec": {
-                "Image": "box:1", "Command": [PYTHON, "-IS", "/web-server.py"], "Env": ["VERSION=0"],
-                "StopGracePeriod": 20 * second,
-                # The container uses the host's Python.
-                "Mounts": [{"Type": "bind", "Source": "/usr", "Target": "/usr", "ReadOnly": True}],
-                "Healthcheck": {
-                    "Test": ["CMD", "test", "-e", "/tmp/ready"], "Interval": 60 * second, "StartPeriod": 60 * second,
-                    "StartInterval": second // 5},
-            },
-            "Networks": [{"Target": network}],
-        },
-        "Mode": {"Replicated": {"Replicas": REPLICAS}},
-        "UpdateConfig": rollout, "RollbackConfig": rollout,
-        "EndpointSpec": {"Mode": "stable", "Ports": [{"TargetPort": 80, "PublishedPort": PORT, "Protocol": "tcp"}]},
+        "x-http": {"host": "web", "port": 80},
+        "deploy": {"replicas": REPLICAS},
     }
+    return {"services": {"web": web}, "networks": {"default": {"name": "shop", "attachable": True}}}
 
 
 def add_server(archive):
@@ -101,20 +95,21 @@ class Cluster:
 
     def tasks(self):
         """Returns the service's tasks whose desired and actual state is running."""
-        found = self.api().call("GET", "/tasks", query={"filters": {"service": ["web"], "desired-state": ["running"]}})
+        found = self.api().call("GET", "/tasks", query={"filters": {"service": [SERVICE], "desired-state": ["running"]}})
         return [task for task in found if task["Status"]["State"] == "running"]
 
     def write(self, service, **query):
-        self.api().call("POST", "/services/web/update", service["Spec"], {"version": str(service["Version"]["Index"]), **query})
+        version = {"version": str(service["Version"]["Index"])}
+        self.api().call("POST", f"/services/{SERVICE}/update", service["Spec"], version | query)
 
     def begin_update(self, number):
-        service = self.get("/services/web")
+        service = self.get(f"/services/{SERVICE}")
         service["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = [f"VERSION={number}"]
         self.write(service)
 
     def finish(self, state="completed"):
         def is_finished():
-            status = self.get("/services/web").get("UpdateStatus") or {}
+            status = self.get(f"/services/{SERVICE}").get("UpdateStatus") or {}
             if "paused" in status.get("State", ""):
                 raise RuntimeError(f"the update is paused: {status.get('Message')}")
             return status.get("State") == state
@@ -161,7 +156,7 @@ class Cluster:
         before = {task["ID"] for task in self.tasks()}
         self.wait("a new task runs", lambda: {task["ID"] for task in self.tasks()} - before)
         self.diary.say("rolls back half-way")
-        self.write(self.get("/services/web"), rollback="previous")
+        self.write(self.get(f"/services/{SERVICE}"), rollback="previous")
         self.finish("rollback_completed")
 
     def restart_all(self):
@@ -193,16 +188,18 @@ def measure(lab):
     lab.import_image(add_server)
     diary = Diary()
     cluster = Cluster(lab, diary)
-    network = cluster.api().call("POST", "/networks/create", {"Name": "shop", "Driver": "overlay", "Attachable": True})["Id"]
-    cluster.api().call("POST", "/services/create", spec(network))
+    file = Path(lab.folder) / "compose.yml"
+    file.write_text(json.dumps(compose_file()))
+    lab.on("n1", "stack", "deploy", "--quiet", "--resolve-image=never", "-c", str(file), "shop")
     lab.on(CLIENT, "run", "--detach", "--init", "--name", "client", "--network", "shop", "box:1", "sleep", "1000000")
     inside = lab.on(CLIENT, "inspect", "client", "--format", "{{.State.Pid}}").strip()
     cluster.wait(f"{REPLICAS} tasks run", lambda: len(cluster.tasks()) == REPLICAS)
     cluster.wait("the front door serves", lambda: all(node["Serving"] for node in cluster.get("/swarm/http")["Nodes"]))
     hosts = ",".join(f"{lab.prefix}.{11 + index}" for index in range(len(lab.nodes)))
     diary.say("requests begin")
+    names = [f"tasks' name=tasks.{SERVICE}:80", f"name looked up once={SERVICE}!:80"]
     loads = [
-        Load(lab, CLIENT, RATE / 2, ["tasks' name=tasks.web:80", "name looked up once=web!:80"], diary, inside, reuses_ports=True),
+        Load(lab, CLIENT, RATE / 2, names, diary, inside, reuses_ports=True),
         Load(lab, "outside", RATE / 2, [f"published port={hosts}:{PORT}", f"host name={hosts}:80"], diary, reuses_ports=True)]
     try:
         work(cluster)
