@@ -45,7 +45,10 @@ def cell(row: Callable[[Any], None], software: Software, has_edition: bool) -> C
 
 
 class Cell(LabCase):
-    """The stack has `db`, a site `front` without data, and in Django's column `web`."""
+    """The stack has `db`, a site `front` without data, and in Django's column `web`.
+
+    A cell with the edition also has its failed deployments rolled back. The others have only default settings.
+    """
 
     is_in_memory = True
 
@@ -115,6 +118,7 @@ class Cell(LabCase):
             "configs": {"schema": {"content": "CREATE TABLE entries (entry text);"}},
         }
         line = {"x-swarm-edition": 2027} if self.has_edition else {}
+        words += ("--on-failure=rollback",) if self.has_edition else ()
         result = self.deploy(line | file, *words, must_succeed=False, seconds=DEPLOYMENT_SECONDS)
         print(f"--- all output of {self._testMethodName}\n{result.output}---")
         self.assertIn(result.status, statuses, result.output)

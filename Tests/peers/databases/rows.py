@@ -52,8 +52,7 @@ def finish_upgrade(cell: Cell) -> None:
     """Checks what a failed upgrade has left, and that the next deployment completes it."""
     cell.await_leader_done()
     cell.check_data()
-    if cell.has_edition:
-        cell.check_front()
+    cell.check_front()
     if cell.software.is_known or not cell.has_edition:
         cell.assertEqual(cell.version(), cell.software.new)
     cell.deploy_and_check()
@@ -100,8 +99,6 @@ def refused_upgrade(cell: Cell) -> None:
     del cell.subject["environment"]["POSTGRES_AUTO_UPGRADE"]
     begin_upgrade(cell)
     cell.assertIn("database files are incompatible", cell.deploy_stack(statuses=FAILED).output)
-    if not cell.has_edition:
-        cell.swarmctl("stack", "rollback", cell.name)
     cell.check_data()
     cell.assertEqual(cell.version(), cell.software.old)
 
@@ -112,9 +109,6 @@ def stop(cell: Cell) -> None:
     with maintenance_page(cell):
         for service in sorted({"db", cell.software.service}):
             cell.stop_task(service)
-        # With the edition, such services are complete until the next deployment.
-        if cell.has_edition:
-            cell.deploy_stack()
     cell.check_data()
     cell.check_front()
 

@@ -2,7 +2,7 @@
 
 import json
 
-from deployments import ROLLBACK, service
+from deployments import service
 from guarded_rollbacks import QUICK, TOLERANT, RollbackCase
 
 from harness import IMAGE, slow
@@ -159,7 +159,7 @@ class GuardedRollbacksOfLeaders(RollbackCase):
 
     def test_new_leaders_wait_for_the_conversion_and_go_forward(self) -> None:
         self.write("hold", "")
-        self.assertIn("_store runs on", self.upgrade(STRICT, "--timeout=20s", *ROLLBACK))
+        self.assertIn("_store runs on", self.upgrade(STRICT, "--timeout=20s"))
         self.replace_leader()
         (self.folder / "hold").unlink()
         self.becomes(self.versions, {"store": "1", "web": "1"})

@@ -24,9 +24,9 @@ class Visited(Site):
 
     host, path, has_route = "shop.test", "/", False
 
-    def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
+    def file(self, keys: Keys: bool = False, **others: Keys) -> Keys:
         entry = {} if self.has_route else {"x-http": [], "ports": [f"{self.port}:8000"]}
-        return super().file(entry | keys, has_edition, **others) | {"configs": {"shop.py": {"content": HOST_APP}}}
+        return super().file(entry | keys, **others) | {"configs": {"shop.py": {"content": HOST_APP}}}
 
     def routed(self, **route: object) -> Keys:
         self.has_route, self.host = True, f"ann.{self.name}.test"
@@ -42,20 +42,21 @@ class Visited(Site):
             except (OSError, http.client.HTTPException) as error:
                 return repr(error)
 
-    def update(self, old: Keys, new: Keys, has_edition: bool, **keys: object) -> Result:
-        first = self.deploy(self.file(variables(RELEASE="1", **old) | keys, has_edition))
+    def update(self, old: Keys, new: Keys: bool, **keys: object) -> Result:
+        first = self.deploy(self.file(variables(RELEASE="1", **old) | keys))
         self.assertNotIn("ALLOWED_HOSTS", first.output)
         self.becomes(self.visit, "200 1")
         with self.visitors() as self.answers:
-            return self.deploy(self.file(variables(**new) | keys, has_edition), must_succeed=False, seconds=240)
+            return self.deploy(self.file(variables(**new) | keys), must_succeed=False, seconds=240)
 
-    def is_named(self, old: Keys, new: Keys, words: str, kind: str, has_edition: bool = False, **keys: object) -> None:
-        result = self.update(old, new, has_edition, **keys)
+    def is_named(self, old: Keys, new: Keys, words: str, kind: str: bool = False, **keys: object) -> None:
+        """Without the request for a first answer, the update succeeds."""
+        result = self.update(old, new, **keys | {"x-swarm-defaults": False})
         self.assertEqual((result.status, result.stderr.count(words)), (0, 1), result.output)
         eventually(lambda: self.assertIn(f"{kind}/{self.name}_web", self.advice()))
 
-    def is_green(self, old: Keys, new: Keys, has_edition: bool = True, **keys: object) -> None:
-        result = self.update(old, new, has_edition, **keys)
+    def is_green(self, old: Keys, new: Keys: bool = True, **keys: object) -> None:
+        result = self.update(old, new, **keys)
         self.assertEqual(result.status, 0, result.output)
         self.assertNotRegex(result.output + self.advice(), "ALLOWED_HOSTS|redirect")
 
@@ -73,16 +74,16 @@ class LostVisitors(Visited):
     def test_readiness_holds_a_refusal_at_a_port_back(self) -> None:
         probe = {"http": {"port": 8000, "path": "/", "headers": {"Host": self.host}}, "start_period": "10s"}
         keys = {"x-readiness": probe, "deploy": {"labels": {"swarm.stack.keep-visitors": "true"}}}
-        result = self.update({}, {"ADMITS": "False"}, True, **keys)
+        result = self.update({}, {"ADMITS": "False"}, **keys)
         self.assertEqual((result.status, self.answers), (2, {"200 1"}), result.output)
         self.assertRegex(result.stderr, "keep-visitors has no effect.*x-readiness")
 
-    def test_refusal_at_a_route_is_named_without_the_edition(self) -> None:
+    def test_refusal_at_a_route_is_named_without_the_defaults(self) -> None:
         self.is_named({}, {"ADMITS": "False"}, "previous version served with 400", "refused-host", **self.routed())
 
     def still_deploys(self, admits: str, route: Keys) -> None:
-        """The edition's request is one that no visitor sends."""
-        result = self.update({}, {"ADMITS": admits}, True, **route)
+        """The node's request is one that no visitor sends."""
+        result = self.update({}, {"ADMITS": admits}, **route)
         self.assertEqual(result.status, 0, result.output)
         self.becomes(self.visit, "200 2")
         self.assertIn("with 400", result.stderr)
@@ -104,10 +105,10 @@ def hosts(names: str, code: str = "") -> Keys:
 class DjangoSite(Visited, Cell):
     budget_seconds = 400
 
-    def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
+    def file(self, keys: Keys: bool = False, **others: Keys) -> Keys:
         self.build("notes:1")
         web = {"image": "notes:1", "volumes": [], "entrypoint": "python3 -Bm gunicorn --chdir / -b :8000"}
-        file = super().file(web | {"command": "shop:app"} | keys, has_edition, **others)
+        file = super().file(web | {"command": "shop:app"} | keys, **others)
         return file | {"configs": {"shop.py": {"content": DJANGO_APP}}}
 
 

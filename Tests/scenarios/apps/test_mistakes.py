@@ -6,7 +6,7 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from mistakes import DJANGO_APP, TO_HTTPS, Keys, Mistake, Site, command, variables
+from mistakes import DJANGO_APP, STOP_FIRST, TO_HTTPS, Keys, Mistake, Site, command, variables
 from peers.databases.cell import Cell
 
 from harness import IMAGE, Result, basic, eventually, slow
@@ -31,10 +31,14 @@ MISTAKES = {
         PRELOAD | variables(AT_START="cache = b'x' * (300 << 20)") | {"mem_limit": "64M", "memswap_limit": "64M"},
         ("out of memory", "loading the shop", "more than its 64 MiB"),
     ),
-    "wrong_port": Mistake(command(":3000"), ("listens on port 3000", "Listening at", "`port: 3000`"), (3, 3)),
+    "wrong_port": Mistake(
+        command(":3000"), ("listens on port 3000", "Listening at", "`port: 3000`"), (3, 3), crashes=False
+    ),
     # Only the command changes, as in a repair by hand.
     "loopback": Mistake(
-        command("127.0.0.1:8000") | variables(RELEASE="1"), ("8000 only at 127.0.0.1", "Listening at", "0.0.0.0")
+        command("127.0.0.1:8000") | variables(RELEASE="1"),
+        ("8000 only at 127.0.0.1", "Listening at", "0.0.0.0"),
+        crashes=False,
     ),
     "impatient_check": Mistake(
         command(before="echo warming up; sleep 60") | IMPATIENT,
@@ -47,14 +51,16 @@ MISTAKES = {
         shows_after_seconds=3,
     ),
 }
-# Only the edition asks for an answer. gunicorn listens before it loads the application.
+# Only the request for a first answer finds these. gunicorn listens before it loads the application.
 UNANSWERED = {
-    "server_error": Mistake(variables(STATUS="500 Broken"), ("500 Broken", "loading the shop", "x-readiness"), (3, 3)),
+    "server_error": Mistake(
+        variables(STATUS="500 Broken"), ("500 Broken", "loading the shop", "x-readiness"), (3, 3), crashes=False
+    ),
     "failing_worker": Mistake(
         variables(AT_START="time.sleep(2); 1 / 0"), ("non-zero exit", "Worker failed to boot"), shows_after_seconds=2
     ),
 }
-QUICK = {"missing_variable_in_update", "failing_worker_with_edition"}
+QUICK = {"missing_variable_in_update", "failing_worker_beside_the_old_task"}
 
 
 @basic
@@ -83,8 +89,8 @@ class Mistakes(Site):
         def deploy(kind: str, keys: Keys, *options: str) -> subprocess.Popen[str]:
             stack = self.name + kind
             web = {"image": IMAGE, "init": True, "x-http": {"host": f"{stack}.test", "port": 8000}} | keys
-            edition = {} if kind.startswith("plain") else {"x-swarm-edition": 2027}
-            path = self.write(f"{kind}.yml", edition | {"services": {"web": web}})
+            path = self.write(f"{kind}.yml", {"services": {"web": web}})
+            options += () if kind.startswith("plain") else ("--on-failure=rollback",)
             options += ("--resolve-image=" + ("always" if kind == "tag" else "never"), "-c", path, stack)
             words = self.command("swarmctl", "stack", "deploy", *options)
             return self.spawn(words, stderr=subprocess.STDOUT, text=True)
@@ -118,7 +124,7 @@ class Mistakes(Site):
                 self.assertLess(len(output.split()), 120, output)
                 self.assertIn(output.count(cause), (1, 2), output)
                 self.assertIn(advice, output)
-                self.assertNotRegex(output, "only slow|cannot check")
+                self.assertNotRegex(output, "cannot check")
 
     @slow
     def test_failed_updates_repeat_nothing(self) -> None:
@@ -137,15 +143,15 @@ class Mistakes(Site):
         self.assertIn("Correct the check", outputs["check"])
         self.assertIn(f"not changed: {self.name}hook_web_pre-deploy: task: non-zero exit (1)\n", outputs["hook"])
 
-    def test_crashes_end_a_first_deployment_with_the_edition(self) -> None:
-        file = {"x-swarm-edition": 2027, "services": {"worker": {"image": IMAGE, "command": "cat /queue"}}}
-        result = self.deploy(file, must_succeed=False)
+    def test_crashes_end_a_first_deployment_that_is_rolled_back(self) -> None:
+        file = {"services": {"worker": {"image": IMAGE, "command": "cat /queue"}}}
+        result = self.deploy(file, "--on-failure=rollback", must_succeed=False)
         self.assertEqual(result.status, 2)
         self.assertRegex(result.stderr, r"(?s)failed \d+ times.*can't open '/queue'")
 
     def test_command_that_listens_on_loopback_at_once(self) -> None:
         keys = {"command": "httpd -f -p 127.0.0.1:8000"} | variables(RELEASE="1")
-        self.in_update(Mistake(keys, ("8000 only at 127.0.0.1", "0.0.0.0")))
+        self.in_update(Mistake(keys, ("8000 only at 127.0.0.1", "0.0.0.0"), crashes=False))
 
     def test_unused_published_port(self) -> None:
         result = self.deploy(self.file({"x-http": [], "ports": [f"{self.port}:9000"]}))
@@ -160,35 +166,30 @@ class Mistakes(Site):
     def test_no_room_for_two_tasks(self) -> None:
         memory = self.bed.get("/nodes")[0]["Description"]["Resources"]["MemoryBytes"] * 2 // 3
         keys = {"deploy": {"resources": {"reservations": {"memory": str(memory)}}}}
-        self.release(has_edition=True, **keys)
-        self.succeed(self.file(keys, has_edition=True))
+        self.release(**keys)
+        self.succeed(self.file(keys))
 
-    def fail_late(self, keys: Keys, *words: str, has_edition: bool = False) -> None:
+    def fail_late(self, keys: Keys, *words: str, crashes: bool) -> None:
         """Changes only the command, to one that the managers take for a repair at first."""
-        self.release(has_edition)
-        keys = keys | variables(RELEASE="1") | {"deploy": {"update_config": {"order": "stop-first"}}}
-        self.fail_with(Mistake(keys, words, shows_after_seconds=30), 2, has_edition)
-        if not has_edition:
+        self.release(**STOP_FIRST)
+        keys = keys | variables(RELEASE="1") | STOP_FIRST
+        self.fail_with(Mistake(keys, words, shows_after_seconds=30, crashes=crashes), 2)
+        if not crashes:
             self.swarmctl("service", "rollback", f"{self.name}_web")
         self.becomes(self.visit, "200 1")
 
     @slow
-    def test_late_loopback(self, has_edition: bool = False) -> None:
+    def test_late_loopback(self) -> None:
         keys = command("127.0.0.1:8000", before="sleep 30")
-        # The log's lines follow the edition's rollback.
-        second = "0.0.0.0" if has_edition else "Listening at"
-        self.fail_late(keys, "8000 only at 127.0.0.1", second, has_edition=has_edition)
-
-    @slow
-    def test_late_loopback_with_edition(self) -> None:
-        self.test_late_loopback(has_edition=True)
+        self.fail_late(keys, "8000 only at 127.0.0.1", "Listening at", crashes=False)
 
     @slow
     def test_late_crash_of_a_new_command(self) -> None:
-        self.fail_late(command(before="sleep 30", options="--no-such"), "non-zero exit", "unrecognized arguments")
+        keys = command(before="sleep 30", options="--no-such")
+        self.fail_late(keys, "non-zero exit", "unrecognized arguments", crashes=True)
 
     def change_command(self, script: str, *options: str) -> Result:
-        self.deploy(self.file({"x-http": [], "ports": [f"{self.port}:80"], "command": "httpd -f -h /www"}))
+        self.deploy(self.file({"x-http": [], "ports": [f"{self.port}:80"], "command": "httpd -f -h /www"} | STOP_FIRST))
         words = ("--no-resolve-image", "--args", f"sh -c '{script}'", *options, f"{self.name}_web")
         return self.swarmctl("service", "update", *words, must_succeed=False)
 
@@ -236,15 +237,15 @@ class Mistakes(Site):
 
     @slow
     def test_update_that_opens_its_metrics_a_minute_earlier(self) -> None:
-        self.release(has_edition=True)
+        self.release()
         with self.visitors() as answers:
-            self.succeed(self.file(command(before="httpd -p 9100; sleep 60"), has_edition=True))
+            self.succeed(self.file(command(before="httpd -p 9100; sleep 60")))
         self.assertEqual(answers, {"200 1", "200 2"})
 
     @slow
     def test_application_that_loads_for_a_minute(self) -> None:
         keys = command(options="--timeout 0") | variables(AT_START="time.sleep(60)")
-        self.assertNotIn(WAITING, self.succeed(self.file(keys, has_edition=True)).output)
+        self.assertNotIn(WAITING, self.succeed(self.file(keys)).output)
 
     @slow
     def test_late_database(self) -> None:
@@ -262,7 +263,7 @@ class Mistakes(Site):
         db = ("--name", f"{self.name}db", "--network", self.name, IMAGE, "sh", "-c", "sleep 30; httpd -f -p 5432")
         self.swarmctl("service", "create", "--detach", "--init", "--no-resolve-image", *db)
         keys = PRELOAD | variables(AT_START=f"socket.create_connection(('{self.name}db', 5432))")
-        file = self.file(keys | {"networks": [self.name]}, has_edition=True)
+        file = self.file(keys | {"networks": [self.name]})
         self.succeed(file | {"networks": {self.name: {"external": True}}})
 
     @slow
@@ -272,50 +273,45 @@ class Mistakes(Site):
         self.assertIn("no password", self.deploy(file, "--timeout=20s", must_succeed=False).stdout)
 
     @slow
-    def test_repair_with_sleep(self, has_edition: bool = False) -> None:
-        self.release(has_edition)
+    def test_repair_with_sleep(self) -> None:
+        self.release()
         keys = variables(RELEASE="1") | {"command": "sleep 9999", "deploy": {"update_config": {"order": "stop-first"}}}
-        self.assertIn("WARNING", self.deploy(self.file(keys, has_edition)).stderr)
-        self.succeed(self.file({}, has_edition))
-
-    @slow
-    def test_repair_with_sleep_and_edition(self) -> None:
-        self.test_repair_with_sleep(has_edition=True)
+        self.assertIn("WARNING", self.deploy(self.file(keys)).stderr)
+        self.succeed(self.file({}))
 
 
 WRONG_HOST = variables(AT_START="ALLOWED_HOSTS = ['localhost']")
-REFUSED_HOST = Mistake(WRONG_HOST, ("with 400", "ALLOWED_HOSTS", "x-readiness"))
-STOP_FIRST = {"deploy": {"update_config": {"order": "stop-first"}}}
+REFUSED_HOST = Mistake(WRONG_HOST, ("with 400", "ALLOWED_HOSTS", "x-readiness"), crashes=False)
 
 
 class DjangoMistakes(Site, Cell):
-    def file(self, keys: Keys, has_edition: bool = True, **others: Keys) -> Keys:
+    def file(self, keys: Keys, **others: Keys) -> Keys:
         self.build("notes:1")
         web = {"image": "notes:1", "volumes": [], "entrypoint": "python3 -Bm gunicorn --chdir / -b :8000"}
-        file = super().file(web | {"command": "shop:app"} | keys, has_edition, **others)
+        file = super().file(web | {"command": "shop:app"} | keys, **others)
         return file | {"configs": {"shop.py": {"content": DJANGO_APP}}}
 
     def answers(self, status: int) -> None:
         self.becomes(lambda: self.visit()[:3], str(status))
 
     def test_unknown_host(self) -> None:
-        self.with_edition(REFUSED_HOST)
+        self.beside_the_old_task(REFUSED_HOST)
 
     def test_redirect_to_itself(self) -> None:
         """Only the stored answer can decide, because the former task has stopped."""
-        self.release(has_edition=True, **STOP_FIRST)
-        mistake = Mistake(variables(AT_START=TO_HTTPS) | STOP_FIRST, ("redirects", "SECURE_PROXY_SSL_HEADER"))
-        self.fail_with(mistake, 2, has_edition=True)
+        self.release(**STOP_FIRST)
+        mistake = Mistake(variables(AT_START=TO_HTTPS), ("redirects", "SECURE_PROXY_SSL_HEADER"), crashes=False)
+        self.fail_with(mistake, 2, **STOP_FIRST)
         self.becomes(self.visit, "200 1")
 
     @slow
-    def test_unknown_host_with_the_first_use_of_the_edition(self) -> None:
-        self.release()
-        self.fail_with(REFUSED_HOST, 2, has_edition=True)
+    def test_unknown_host_with_the_first_use_of_the_defaults(self) -> None:
+        self.release(**{"x-swarm-defaults": False})
+        self.fail_with(REFUSED_HOST, 2)
         self.becomes(self.visit, "200 1")
 
     def deploys(self, code: str, status: int) -> None:
-        self.release(has_edition=True)
+        self.release()
         self.assertNotIn("visitors", self.deploy(self.file(variables(AT_START=code))).output)
         self.answers(status)
 
@@ -349,7 +345,7 @@ class DjangoMistakes(Site, Cell):
 
     @slow
     def test_intended_refusal(self) -> None:
-        self.release(has_edition=True)
+        self.release()
         self.deploy(self.file(WRONG_HOST | {"x-readiness": {"tcp": 8000}}))
         self.answers(400)
 
@@ -396,4 +392,4 @@ def add_tests(check: Callable[[Mistakes, Mistake], None], mistakes: dict[str, Mi
 
 add_tests(Mistakes.at_first, MISTAKES)
 add_tests(Mistakes.in_update, MISTAKES)
-add_tests(Mistakes.with_edition, MISTAKES | UNANSWERED)
+add_tests(Mistakes.beside_the_old_task, MISTAKES | UNANSWERED)

@@ -6,7 +6,6 @@ from deployments import ROLLBACK, DeploymentCase, service
 
 from harness import IMAGE, slow
 
-EDITION = {"x-swarm-edition": 2027}
 CRASH = {"command": "false"}
 
 
@@ -74,18 +73,17 @@ class Migrations(DeploymentCase):
         self.becomes(lambda: "Running" in self.swarmctl("service", "ps", f"{self.name}_export").stdout, True)
         self.assertIn("a run is under way", self.deploy(file(2), "--timeout=60s", *ROLLBACK).stdout)
 
-    def test_edition_rolls_back_unless_the_command_keeps(self) -> None:
-        self.deploy(EDITION | {"services": {"api": service(1), "web": service(1)}})
-        broken = EDITION | {"services": {"api": service(2), "web": service(2) | {"x-pre-deploy": "false"}}}
-        self.assertIn("The stack was rolled back", self.deploy(broken, must_succeed=False).stderr)
-        self.assertEqual(self.versions(), {"api": "1", "web": "1"})
-        self.deploy(broken, "--on-failure=keep", must_succeed=False)
-        self.assertEqual(self.versions(), {"api": "2", "web": "1"})
+    def test_only_the_service_that_crashes_goes_back_unless_the_command_says_otherwise(self) -> None:
+        broken = {"services": {"api": service(2), "web": service(2, **CRASH)}}
+        for options, api, web in ((), "2", "1"), (ROLLBACK, "1", "1"), (["--on-failure=keep"], "2", "2"):
+            self.deploy({"services": {"api": service(1), "web": service(1)}})
+            self.assertEqual(self.deploy(broken, *options, must_succeed=False).status, 2)
+            self.assertEqual(self.versions(), {"api": api, "web": web})
 
-    def test_edition_leaves_a_task_that_waits_for_a_choice_of_data(self) -> None:
+    def test_default_leaves_a_task_that_waits_for_a_choice_of_data(self) -> None:
         def file(volume: str) -> dict:
             db = service(volume, command="sh -c 'echo >>/d/rows; sleep 999'", volumes=[f"{volume}:/d"])
-            return EDITION | {"services": {"db": db | {"x-sticky": True}}, "volumes": {volume: {}}}
+            return {"services": {"db": db | {"x-sticky": True}}, "volumes": {volume: {}}}
 
         self.deploy(file("old"))
         self.assertIn(f"volume use {self.name}_db.1 --empty", self.deploy(file("new"), must_succeed=False).stderr)
@@ -93,10 +91,10 @@ class Migrations(DeploymentCase):
         self.assertEqual(self.versions(), {"db": "new"})
 
     @slow
-    def test_leader_rolls_back_and_prunes_for_a_detached_edition(self) -> None:
-        self.deploy(EDITION | {"services": {"old": service(1), "web": service(1)}})
-        for web, status, versions in (service(2, **CRASH), 2, {"old": "1", "web": "1"}), (service(3), 0, {"web": "3"}):
-            self.deploy(EDITION | {"services": {"web": web}}, "--detach", "--prune")
+    def test_service_goes_back_without_a_client(self) -> None:
+        self.deploy({"services": {"old": service(1), "web": service(1)}})
+        for web, status, versions in (service(2, **CRASH), 2, {"web": "1"}), (service(3), 0, {"web": "3"}):
+            self.deploy({"services": {"web": web}}, "--detach", "--prune")
             waited = self.swarmctl("stack", "wait", self.name, must_succeed=False)
             self.assertEqual((waited.status, self.versions()), (status, versions))
 

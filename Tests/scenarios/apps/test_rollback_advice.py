@@ -64,7 +64,7 @@ class RollbackAdvice(RollbackCase):
         self.file(2, TOLERANT)
         for tag, purpose in ((1, "Return to the former version"), (2, "may convert its data")):
             change = ["--no-resolve-image", f"--image={self.name}:{tag}", "--env-add=V=2", f"{self.name}_store"]
-            self.swarmctl("service", "update", *change, must_succeed=False)
+            self.swarmctl("service", "update", "--update-failure-action=pause", *change, must_succeed=False)
             self.assertRegex(self.swarmctl("status", must_succeed=False).stdout, f"{purpose}.*rollback {self.name}_")
 
     @slow

@@ -140,7 +140,7 @@ class TrueCausesOnTwoNodes(Stack):
         self.assertEqual(self.listed("Problems"), "[]")
 
     def test_first_request_reaches_a_confined_task(self) -> None:
-        file = self.site(f"{self.name}.test", 400, **{"x-egress": "none"}) | {"x-swarm-edition": 2027}
+        file = self.site(f"{self.name}.test", 400, **{"x-egress": "none"})
         web = file["services"]["web"]
         self.deploy(file)
         web["environment"]["OWN"], web["command"] = "other", "sh -c 'httpd -f -h /site -p $$(hostname -i):80'"

@@ -52,7 +52,7 @@ class LateChecksAndKills(AppCase):
     def test_a_rollback_waits_for_a_migration_on_the_same_image(self) -> None:
         def deploy(line: str, *options: str) -> Result:
             file = self.file(healthcheck=CHECK, command=shell(f"{line}; touch /tmp/up; sleep 9999"))
-            return self.deploy({"x-swarm-edition": 2027} | file, *options, must_succeed=False)
+            return self.deploy(file, "--on-failure=rollback", *options, must_succeed=False)
 
         self.assertEqual(deploy("true").status, 0)
         late = deploy("echo half >/data/log; until test -e /data/go; do sleep 0.1; done; echo whole >/data/log",
@@ -70,7 +70,7 @@ class LateChecksAndKills(AppCase):
     def test_a_port_that_is_still_closed_at_the_timeout_is_a_problem(self) -> None:
         def deploy(line: str, *options: str) -> int:
             file = self.file(command=shell(f"{line}; httpd -f"), ports=[f"{self.port}:80"])
-            return self.deploy({"x-swarm-edition": 2027} | file, *options, must_succeed=False).status
+            return self.deploy(file, *options, must_succeed=False).status
 
         self.assertEqual((deploy("true"), deploy("sleep 9999", "--timeout=4s")), (0, 3))
         said = partial(self.swarmctl, "status", must_succeed=False)

@@ -1,7 +1,7 @@
 """What test_guarded_rollbacks.py shares with other scenarios."""
 
 
-from deployments import DeploymentCase, service
+from deployments import ROLLBACK, DeploymentCase, service
 
 from harness import IMAGE
 
@@ -21,10 +21,10 @@ class RollbackCase(DeploymentCase):
         store = service(version, image=image, command=["sh", "-c", script], ports=[f"{self.port}:80"], deploy=deploy)
         store["volumes"] = ["data:/data", f"{self.folder}:/test:ro"]
         web = service(version, command="slep" if version == 2 else "sleep 999", deploy=QUICK, depends_on=["store"])
-        return {"x-swarm-edition": 2027, "services": {"store": store | more, "web": web}, "volumes": {"data": {}}}
+        return {"services": {"store": store | more, "web": web}, "volumes": {"data": {}}}
 
     def failure(self, file: dict, *words: object) -> str:
-        result = self.deploy(file, *words, must_succeed=False)
+        result = self.deploy(file, *ROLLBACK, *words, must_succeed=False)
         self.assertIn(result.status, (2, 3), result.output)
         self.assertNotIn("paused", result.stderr)
         return result.stderr
@@ -39,7 +39,7 @@ class RollbackCase(DeploymentCase):
         file = self.file(2, script, **more)
         hook = ["sh", "-c", "until [ -e /test/go ]; do sleep 0.2; done; false"]
         web = service(2, volumes=[f"{self.folder}:/test:ro"]) | {"x-pre-deploy": hook}
-        client = self.begin(file.pop("services") | {"web": web}, **file)
+        client = self.begin(file.pop("services") | {"web": web}, *ROLLBACK, **file)
         self.becomes(lambda: error in self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_store").stdout, True)
         self.end_hook()
         return "".join(text or "" for text in client.communicate(timeout=120))

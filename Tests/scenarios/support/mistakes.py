@@ -24,6 +24,7 @@ def app(request, respond):
     return [os.environ["RELEASE"].encode()]
 """
 GUNICORN = f"{PYTHON} -Bm gunicorn --chdir / shop:app"
+STOP_FIRST = {"deploy": {"update_config": {"order": "stop-first"}}}
 NAMING_SECONDS = 15
 # Starting Python and reading a log take this much longer while other labs run.
 BUSY_SECONDS = 30
@@ -45,16 +46,17 @@ class Mistake:
     # The exit codes of a first deployment and of an update. 3 is the timeout, which a slow start may need.
     codes: tuple[int, int] = (3, 2)
     shows_after_seconds: int = 0
+    # Whether the task ends, so that an updated service goes back by itself.
+    crashes: bool = True
 
 
 class Site(LabCase):
     at_once, budget_seconds = 6, 150
 
-    def file(self, keys: Keys, has_edition: bool = False, **others: Keys) -> Keys:
+    def file(self, keys: Keys, **others: Keys) -> Keys:
         web = {"image": IMAGE, "init": True, "volumes": ["/usr:/usr:ro"], "configs": ["shop.py"]}
         web |= command() | variables() | {"x-http": {"host": f"{self.name}.test", "port": 8000}} | keys
-        file = {"services": {"web": web, **others}, "configs": {"shop.py": {"content": APP}}}
-        return file | ({"x-swarm-edition": 2027} if has_edition else {})
+        return {"services": {"web": web, **others}, "configs": {"shop.py": {"content": APP}}}
 
     def visit(self) -> str:
         connection = http.client.HTTPConnection(self.bed.address("n1"), timeout=BUSY_SECONDS)
@@ -91,16 +93,16 @@ class Site(LabCase):
     def advice(self) -> str:
         return str([one for one in self.bed.get("/swarm/problems")["Advice"] if one.get("Stack") == self.name])
 
-    def release(self, has_edition: bool = False, **keys: Any) -> None:
-        self.deploy(self.file(variables(RELEASE="1") | keys, has_edition))
+    def release(self, **keys: Any) -> None:
+        self.deploy(self.file(variables(RELEASE="1") | keys))
         self.becomes(self.visit, "200 1")
 
     def tearDown(self) -> None:
         self.swarmctl("stack", "rm", self.name, must_succeed=False)
 
-    def fail_with(self, mistake: Mistake, code: int, has_edition: bool = False) -> None:
+    def fail_with(self, mistake: Mistake, code: int, **keys: Any) -> None:
         limit = mistake.shows_after_seconds + NAMING_SECONDS + BUSY_SECONDS
-        path = self.write("broken.yml", self.file(mistake.keys, has_edition))
+        path = self.write("broken.yml", self.file(mistake.keys | keys))
         options = ("--resolve-image=never", "-c", path, f"--timeout={limit + 5 if code == 3 else 120}s")
         words = self.command("swarmctl", "stack", "deploy", *options, self.name)
         began, client, named = time.monotonic(), self.spawn(words, stderr=subprocess.STDOUT, text=True), ""
@@ -112,7 +114,7 @@ class Site(LabCase):
             self.assertIn(word, named)
         self.assertLess(seconds, limit)
         # A rollback replaces the update's problem with its own.
-        expected = "rolled back" if has_edition and code == 2 else mistake.words[0]
+        expected = "rolled back" if mistake.crashes and code == 2 else mistake.words[0]
         eventually(lambda: self.assertIn(expected, self.problems()))
         rest = client.stdout.read()
         print(rest)
@@ -122,17 +124,17 @@ class Site(LabCase):
         self.fail_with(mistake, mistake.codes[0])
 
     def in_update(self, mistake: Mistake) -> None:
-        self.release()
-        self.fail_with(mistake, mistake.codes[1])
+        self.release(**STOP_FIRST)
+        self.fail_with(mistake, mistake.codes[1], **STOP_FIRST)
         if mistake.codes[1] == 3:
             self.assertIn(f"service rollback {self.name}_web", self.swarmctl("status", must_succeed=False).stdout)
             self.swarmctl("service", "rollback", f"{self.name}_web")
         self.becomes(self.visit, "200 1")
 
-    def with_edition(self, mistake: Mistake) -> None:
-        self.release(has_edition=True)
+    def beside_the_old_task(self, mistake: Mistake) -> None:
+        self.release()
         with self.visitors() as answers:
-            self.fail_with(mistake, mistake.codes[1], has_edition=True)
+            self.fail_with(mistake, mistake.codes[1])
         self.assertEqual(answers, {"200 1"})
 
     def succeed(self, file: Keys) -> Result:
