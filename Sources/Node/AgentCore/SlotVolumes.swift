@@ -56,6 +56,13 @@ public struct SlotVolumes: Sendable {
             && !isMutant("NEWEST_VOLUME_INHERITED")
     }
 
+    /// The volumes that are outlived once a task starts on this one. The managers may have bound it to data that is not
+    /// the ``current`` one, such as a volume that has moved here after the slot had left a newer one behind.
+    public func outlived(byStartOn name: String, use: (String) -> Use) -> [String] {
+        guard current != name, volumes.contains(where: { $0.name == name && $0.content == .written }) else { return [] }
+        return volumes.filter { $0.name != name && $0.content == .written && use($0.name) == .unused }.map(\.name)
+    }
+
     /// The volume for a task that is being prepared; nil if it gets a new one.
     ///
     /// - Parameter startsAfterFormer: whether the task starts only after the slot's other tasks have ended.

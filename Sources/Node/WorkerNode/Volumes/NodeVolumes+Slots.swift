@@ -31,6 +31,19 @@ extension NodeVolumes {
         guard let slot = catalog.slot(of: name),
             volumes(of: slot).isOutlived(name, use: { claims.use(of: $0, besides: container) })
         else { return }
+        markOutlived(name)
+    }
+
+    /// Marks the volumes that a container's slot leaves for those on which it starts.
+    private func noteStart(of container: String) {
+        for claim in claims[container]?.claims ?? [] where claim.isAnonymous {
+            guard let slot = catalog.slot(of: claim.volume) else { continue }
+            let left = volumes(of: slot).outlived(byStartOn: claim.volume) { claims.use(of: $0, besides: container) }
+            left.forEach(markOutlived)
+        }
+    }
+
+    private func markOutlived(_ name: String) {
         do {
             try folders.markOutlived(name)
         } catch { log.error("cannot mark the volume \(name), whose slot goes on with another one: \(error)") }
@@ -121,6 +134,7 @@ extension NodeVolumes {
             }
             try await Clock.sleep(for: VolumeLimits.handoverInterval)
         }
+        noteStart(of: container)
     }
 
     /// The name of the volume that a container has at a target.

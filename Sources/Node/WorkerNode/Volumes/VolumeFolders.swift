@@ -156,7 +156,7 @@ struct VolumeFolders: Sendable {
         try File.remove(outlivedMarker(name))
     }
 
-    /// The file that marks an anonymous volume whose task has ended while another of its slot ran on.
+    /// The file that marks an anonymous volume whose slot has gone on with another one.
     private func outlivedMarker(_ name: String) -> String { "\(path)/\(name)/outlived" }
     func markOutlived(_ name: String) throws(Errno) {
         try File.replace(outlivedMarker(name), with: [], isDurable: false)

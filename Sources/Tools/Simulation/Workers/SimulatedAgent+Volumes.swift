@@ -98,6 +98,7 @@ extension SimulatedAgent {
                 }
                 if volumes.claims[id] == nil { try claim(for: task) }
                 for (name, mount) in volumes.claims[id]?.volumes ?? [] { try checkStart(of: task, on: name, at: mount) }
+                noteStart(of: id)
             }
             started(id)
         } orFail: { [self] failure, cause in
@@ -191,6 +192,17 @@ extension SimulatedAgent {
 
     private func slotVolumes(of task: ClusterTask, at target: String) -> SlotVolumes {
         volumes.ofSlot("\(task.serviceName).\(task.slot)", of: task.serviceID, at: target, use: use)
+    }
+
+    /// Marks the volumes that a container's slot leaves for those on which it starts.
+    private func noteStart(of task: TaskID) {
+        for name in volumes.claims[task]?.names ?? [] {
+            guard let folder = volumes.folders[name], folder.isAnonymous else { continue }
+            let slot: SlotVolumes = volumes.ofSlot(like: folder.volume, use: use)
+            for left in slot.outlived(byStartOn: name, use: { use(of: $0, besides: task) }) {
+                volumes.folders[left]?.isOutlived = true
+            }
+        }
     }
 
     /// Marks the volumes of an ended container whose slot goes on with others.

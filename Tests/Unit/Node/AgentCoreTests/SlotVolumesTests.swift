@@ -37,6 +37,13 @@ import Testing
         #expect(SlotVolumes(newestFirst: entries).current == "saved")
     }
 
+    @Test func aStartOnOlderDataThatHasMovedHereOutlivesWhatTheSlotLeftEarlier() {
+        let both = slot(["left": .written, "moved": .written, "blank": .empty])
+        #expect(both.outlived(byStartOn: "moved") { _ in .unused } == ["left"])
+        #expect(both.outlived(byStartOn: "moved") { _ in .writer }.isEmpty)
+        #expect(["left", "blank"].allSatisfy { both.outlived(byStartOn: $0) { _ in .unused }.isEmpty })
+    }
+
     @Test func ofTwoTasksThatOverlapTheOneThatRunsOnHasTheSlotsData() {
         let both: KeyValuePairs<String, SlotVolumes.Content> = ["newer": .written, "older": .written]
         #expect(slot(both).isOutlived("newer") { $0 == "older" ? .writer : .unused })
