@@ -263,7 +263,8 @@ public actor NodeNetwork {
         }
         state.departing = lingering.links
         state.needsTAPs = part?.view?.peers.isEmpty == false || TAPDevice.isAvailable
-        state.egress = EgressFilter(state.endpoints, tasks: tasks, view: part?.view)
+        state.egress = EgressFilter(
+            state.endpoints, tasks: tasks, view: part?.view, closesMetadata: KernelNetwork.closesMetadata)
         if state.egress.closesNodes { state.egress.doorPorts.formUnion(part?.door?.settings.hostPorts ?? []) }
         state.isolation = IngressIsolation()
         if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }

@@ -26,7 +26,8 @@ boot() { # boot SYSTEM [COMMAND]
 joins() { # joins SYSTEM PROGRAM UNITS
     local said
     # shellcheck disable=SC2016 # the machine's shell expands it
-    said=$(boot "$1" 'echo "result: $(readlink "/proc/$(cat /run/pid)/exe") $(cat /run/unit) $(ls /etc/swarm/join-token 2>/dev/null)."' 2>&1)
+    said=$(boot "$1" 'echo "result: $(readlink "/proc/$(cat /run/pid)/exe") $(cat /run/unit) $(ls /etc/swarm/join-token 2>/dev/null)."; grep ^SWARM /etc/swarm/swarmd.conf' 2>&1)
+    says "$1 closes the metadata service" SWARM_CLOSE_METADATA=1 "$said"
     says "$1 installs, starts swarmd, and removes the token" "result: $2 $3/systemd/system/swarmd.service ." "$said"
     same "$1 has joined, with its label" "worker $label" "$(manager node inspect -f '{{.Spec.Role}} {{.Spec.Labels.note}}' "$1" 2>&1)"
 }

@@ -42,8 +42,13 @@ struct EgressFilter: Hashable, Sendable {
 
     init() {}
 
-    init(_ endpoints: [DesiredEndpoint], tasks: [TaskID: LocalTask], view: NetworkView?) {
-        let rules = tasks.compactMapValues(\.task.spec.container.egress)
+    /// - Parameter closesMetadata: see ``KernelNetwork/closesMetadata``.
+    init(_ endpoints: [DesiredEndpoint], tasks: [TaskID: LocalTask], view: NetworkView?, closesMetadata: Bool) {
+        let rules: [TaskID: EgressRule] = tasks.compactMapValues { local in
+            let container: ContainerSpec = local.task.spec.container
+            return closesMetadata && container.labels[EgressRule.label] == nil
+                ? EgressRule(.allButMetadata) : container.egress
+        }
         if rules.isEmpty { return }
         let ingress = (view?.networks ?? []).filter(\.spec.isIngress).compactMap(\.allocation)
         for endpoint in endpoints {
@@ -51,7 +56,7 @@ struct EgressFilter: Hashable, Sendable {
             sources[endpoint.link] = Source(
                 name: task.serviceName.isEmpty ? task.name : task.serviceName, rule: rule,
                 ingress: ingress.first { endpoint.segment == .overlay($0.vni) }?.subnet,
-                isOptional: task.spec.hasOptionalEgress, subnet: endpoint.subnet)
+                isOptional: task.spec.hasOptionalEgress || task.spec.container.egress == nil, subnet: endpoint.subnet)
         }
         for endpoint in endpoints where endpoint.isGateway { gateways[endpoint.address] = endpoint.mac }
         guard closesNodes else { return }

@@ -17,6 +17,9 @@ struct GuardState {
 extension KernelNetwork {
     private static let metadata = Result { try askedMetadataAddresses() }
 
+    /// Whether containers without a rule get `no-metadata`. The first boot sets it, since the join token lies there.
+    static let closesMetadata: Bool = getenv("SWARM_CLOSE_METADATA").map { String(cString: $0) } == "1"
+
     static func askedMetadataAddresses() throws(Failure) -> [AddressBlock] {
         let name = "SWARM_METADATA_ADDRESSES"
         let text = getenv(name).map { String(cString: $0) } ?? ""
@@ -38,7 +41,7 @@ extension KernelNetwork {
             return []
         } catch {
             let fault =
-                "x-egress, which an edition also sets, cannot be enforced: \(error); use a kernel with "
+                "x-egress, which internal networks also set, cannot be enforced: \(error); use a kernel with "
                 + "CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_REJECT_INET, or write x-egress: any"
             var binding = desired.egress.sources
             let stepsBack = binding.values.contains(where: \.isOptional) && !Firewall.accepts(Shortfall.egressTrial)

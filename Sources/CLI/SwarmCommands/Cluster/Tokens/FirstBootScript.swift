@@ -47,6 +47,10 @@ enum FirstBootScript {
         found=$(sha256sum <"$file" | cut -d ' ' -f 1)
         [ "$found" = "$sha256" ] || fail "the download has the checksum $found instead of $sha256: nothing was installed"
         \#(isDebian ? packageSteps : archiveSteps)
+        # The metadata service has the token.
+        grep -q '^SWARM_CLOSE_METADATA=' /etc/swarm/swarmd.conf || echo SWARM_CLOSE_METADATA=1 >>/etc/swarm/swarmd.conf
+        # The package may have started swarmd without that.
+        systemctl try-restart swarmd
         systemctl enable --now swarmd
         retry join_cluster
         rm "$token"
