@@ -90,6 +90,13 @@ struct FollowedStack {
         job.Preview?.Secrets = repository?.previewSecrets
         (job.ID, job.ReturnTo) = (source.attempt?.runID, source.returnRevision)
         job.Baseline = source.baseline
+        if isPreview, let stack = tables.stack(named: source.previewOf)?.source {
+            // These entries of the client say which files and keys it reads. A preview does as its stack does.
+            let isChoice: (String) -> Bool = { $0.hasPrefix("read ") }
+            let own: [String] = (source.baseline.UnsetVariables ?? []).filter { !isChoice($0) }
+            let entries: [String] = (stack.baseline.UnsetVariables ?? []).filter(isChoice) + own
+            if !entries.isEmpty { job.Baseline?.UnsetVariables = entries }
+        }
         job.TakesNewestImages = source.takesNewestImages ? true : nil
         return job
     }

@@ -55,7 +55,7 @@ public struct ComposeLoader: Sendable {
     /// The stored variables that apply, and the names of the others.
     var stored: [String: String] = [:]
     var overridden: [String] = []
-    /// The cluster's networks in which no rule for the way out can be enforced, so that editions give none.
+    /// The cluster's networks in which no rule for the way out can be enforced, so that the edition gives none.
     public var macvlanNetworks: Set<String> = []
     /// The absolute paths of the compose files. If there are any, the plan gets its ``StackPlan/kept``.
     public var keptPaths: [String] = []
@@ -149,7 +149,6 @@ public struct ComposeLoader: Sendable {
                     "there is nothing to deploy: add services under services:", at: Place(file: names), cause: .hint))
             if root.isNull { root.content = .map([]) }
         }
-        reader.webDefaults.show(in: &root)
         try OptionalDependencies.drop(on: project.disabled, in: &root)
         try ComposeSpelling.complete(&root, from: loader.environment)
         try InlinedFiles.inline(in: &root, from: plan, except: reader.diagnostics.unreadFiles)
@@ -200,8 +199,10 @@ public struct ComposeLoader: Sendable {
         try ServiceKeys.adapt(in: &root, &diagnostics)
         try PayloadFolders.bind(in: &root, self, &diagnostics)
         if let kept, kept.notes.isFromBrowser { try WrittenBinds.mount(in: &root, from: kept, &diagnostics) }
-        if let hint = try Edition.apply(to: &root, files: search) {
-            diagnostics.warn(hint, at: Place(file: first.name), cause: .hint)
+        if let name = search.unread {
+            diagnostics.warn(
+                "it is not read, because it is usually for development: to read it, name all files in "
+                    + "\(ProjectFiles.variable) of .env", at: Place(file: name), cause: .hint)
         }
         for name in search.shadowed {
             diagnostics.warn(

@@ -131,10 +131,7 @@ struct Diagnostics {
     var unreadFiles: Set<String> = []
     private(set) var warnings: [ComposeWarning] = []
     private var seen: Set<ComposeWarning> = []
-    /// The ignored keys that an ``Edition`` refuses.
-    private(set) var misspeltKeys: [ComposeError] = []
-    /// The ignored sandboxes and profiles, which an ``Edition`` refuses.
-    var droppedProtections: [ComposeError] = []
+    private(set) var refusedKeys: [RefusedKey] = []
     /// By service name; see ``StackPlan/logFaults``.
     private(set) var logFaults: [String: ComposeError] = [:]
 
@@ -163,20 +160,19 @@ struct Diagnostics {
         warn("\(field.path) is not supported and ignored" + advice, at: field.keyPlace, cause: cause)
         guard KnownKeys.lacks(field) else { return }
         let remedy = advice.isEmpty ? "; remove it, or begin it with x- if it is your own" : advice
-        noteMisspelling("\(field.path) is not a key of compose files" + remedy, at: field.keyPlace)
+        refuse(field, "\(field.path) is not a key of compose files" + remedy, at: field.keyPlace)
     }
 
     /// Warns about one of this project's `x-` keys that is misspelt or misplaced.
     mutating func misspelt(_ field: Field, advice: String, cause: ComposeWarning.Cause = .setting) {
         let message = "\(field.path) is ignored" + advice
         warn(message, at: field.keyPlace, cause: cause)
-        noteMisspelling(message, at: field.keyPlace)
+        refuse(field, message, at: field.keyPlace)
     }
 
-    private mutating func noteMisspelling(_ message: String, at place: Place) {
-        guard misspeltKeys.count < ComposeLimits.warningPlaces, !misspeltKeys.contains(where: { $0.place == place })
-        else { return }
-        misspeltKeys.append(ComposeError(message, at: place))
+    /// Notes a ``RefusedKey``. The caller warns of it, for the stacks that already run with it.
+    mutating func refuse(_ field: Field, _ message: String, at place: Place) {
+        refusedKeys.append(RefusedKey(path: field.path, error: ComposeError(message, at: place)))
     }
 
     /// Warns about unset variables in the merged files, about variables in keys, which are not interpolated, and about

@@ -20,6 +20,8 @@ public struct StackPlan: Hashable, Sendable {
     public var volumeMoves: [VolumeMove]
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
+    /// A deployment stops at these, unless the stack's last one had them too.
+    public var refusedKeys: [RefusedKey] = []
     /// Whether a failed deployment is rolled back as a whole. The command decides that, not the files.
     public var rollsBack = false
     public var nameSource = StackNameSource.argument
@@ -72,6 +74,14 @@ public struct StackPlan: Hashable, Sendable {
     public var formerFolderPairs: [FolderPair]?
     /// The volumes that give way to another relative path. They are not renamed, so their data stays behind.
     public var replacedVolumes: Set<String> = []
+}
+
+/// An ignored key without which a service could lose its data or its sandbox: one that Compose refuses too, a near miss
+/// of this project's, or a protection that cannot be given.
+public struct RefusedKey: Hashable, Sendable {
+    /// Such as `services.db.volume`.
+    public var path: String
+    public var error: ComposeError
 }
 
 /// A bind whose source is a relative path in the compose file.
@@ -167,6 +177,8 @@ public struct ServicePlan: Hashable, Sendable {
     /// Whether the file has `restart` or a `restart_policy`.
     public var statesRestart = false
     public var edition: Edition?
+    /// Nil with `x-swarm-defaults: false`.
+    public var defaults: FilledDefaults?
     /// See ``ServiceProcedure/appliesUserNamespace``.
     public var appliesUserNamespace = true
     public var appliesStartSteps = true

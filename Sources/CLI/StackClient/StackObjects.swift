@@ -161,7 +161,29 @@ package struct StackObjects: Sendable {
             wanted.containerNameNetworks.insert(place.network)
         }
         if let name = service.lookupName { wanted.spec.labels[ServiceSpec.containerNameLabel] = name }
-        return keepingIdle(wanted)
+        return keepingIdle(wanted, service.defaults)
+    }
+
+    /// Leaves a running service the defaults that are due: none unless it changes, and those of its tasks only if they are
+    /// replaced anyway.
+    func withDueDefaults(_ files: WantedService, _ defaults: FilledDefaults?) -> WantedService {
+        guard let defaults, var running = service(named: files.spec.name).map(present) else { return files }
+        var wanted: WantedService = files
+        wanted.spec = defaults.settled(
+            files.spec, for: running.spec, appliesUserNamespace: files.procedure.appliesUserNamespace)
+        var plain: WantedService = wanted
+        plain.spec = defaults.withheld(from: wanted.spec, for: running.spec)
+        if plain.spec == wanted.spec { return wanted }
+        // Another attempt at a paused update is no change of the files.
+        running.isPaused = false
+        let (spec, isChange) = comparison.compare(plain, with: running, restarts: false)
+        guard isChange else { return plain }
+        guard !spec.mode.isJob, let next = read(Docker.ServiceSpec(spec))?.task else { return wanted }
+        // Running tasks take new aliases, and stay on a node that a new placement allows.
+        var task: TaskSpec = running.spec.task.withAliases(of: next)
+        task.placement = next.placement
+        if task.makesSameTask(as: next) { wanted.spec.task = plain.spec.task }
+        return wanted
     }
 
     package func present(_ service: Docker.Service) -> PresentService {

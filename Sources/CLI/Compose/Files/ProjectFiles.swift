@@ -2,14 +2,16 @@
 public struct ProjectFiles: Hashable, Sendable {
     public static let variable = "COMPOSE_FILE"
     /// Compose takes the first existing file of each list.
-    static let usualNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"]
+    public static let usualNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"]
     static let overrideNames = [
         "compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml",
     ]
 
     /// In the order of merging; empty if there is none.
     public var names: [String]
-    /// The variable or override file that only an edition would read.
+    /// The override file, if the search has added it to ``names``.
+    public private(set) var override: String?
+    /// The override file, if the search has left it out.
     var unread: String?
     /// Files that lose against one with another usual name.
     var shadowed: [String] = []
@@ -18,39 +20,37 @@ public struct ProjectFiles: Hashable, Sendable {
 
     /// - Parameters:
     ///   - variables: those of the environment and of `.env`.
-    ///   - alwaysObeyed: the variables whose list of files applies even without an edition.
-    ///   - edition: that of the option. Any of the files in question may state one instead.
+    ///   - readsOverride: nil chooses as 0.9.0 did, by ``haveEdition(_:variables:read:)``.
     ///   - read: returns no bytes for a file that cannot be read.
     public init(
-        variables: [String: String], alwaysObeyed: [String: String] = [:], edition: Edition?,
-        exists: (String) -> Bool, read: (String) -> [UInt8]
+        variables: [String: String], readsOverride: Bool? = true, exists: (String) -> Bool, read: (String) -> [UInt8]
     ) throws(ComposeError) {
         let (usual, overrides) = (Self.usualNames.filter(exists), Self.overrideNames.filter(exists))
-        let (listed, obeyed) = (Self.list(in: variables), Self.list(in: alwaysObeyed))
-        let plain = obeyed.isEmpty ? Array(usual.prefix(1)) : obeyed
-        var whole = listed.isEmpty ? plain : listed
-        if listed.isEmpty, obeyed.isEmpty, !usual.isEmpty { whole += overrides.prefix(1) }
-        self.init(names: whole)
-        if whole != plain, !plain.isEmpty {
-            var edition = edition
-            for name in (plain + whole).prefix(ComposeLimits.files) where edition == nil {
-                let file = ComposeFile(name: name, bytes: read(name))
-                edition = YAMLReader.name(of: file, variables: variables, key: Edition.key).flatMap {
-                    Edition(rawValue: $0)
-                }
-            }
-            if edition?.rules.contains(.readsWholeProject) != true {
-                names = plain
-                unread = listed.isEmpty ? overrides.first : Self.variable
+        let listed: [String] = Self.list(in: variables)
+        self.init(names: listed.isEmpty ? Array(usual.prefix(1)) : listed)
+        if listed.isEmpty, !usual.isEmpty, let name = overrides.first {
+            if readsOverride ?? Self.haveEdition(names + [name], variables: variables, read: read) {
+                names.append(name)
+                override = name
+            } else {
+                unread = name
             }
         }
         guard !names.contains(where: { $0.contains("ENC[") }) else {
             throw ComposeError(Self.encryptionFault(of: Self.variable), at: Place(file: ".env"))
         }
-        guard listed.isEmpty, obeyed.isEmpty else { return }
+        guard listed.isEmpty else { return }
         for rivals in [usual, overrides] {
             guard let first = rivals.first, names.contains(first) else { continue }
             for other in rivals.dropFirst() where read(other) != read(first) { shadowed.append(other) }
+        }
+    }
+
+    /// Whether 0.9.0 has read all these files unasked. It decides for a stack whose last deployment has stored no choice.
+    public static func haveEdition(_ names: [String], variables: [String: String], read: (String) -> [UInt8]) -> Bool {
+        names.prefix(ComposeLimits.files).contains { name in
+            YAMLReader.name(of: ComposeFile(name: name, bytes: read(name)), variables: variables, key: Edition.key)
+                != nil
         }
     }
 

@@ -39,6 +39,8 @@ public struct FolderDeployment: Codable, Hashable, Sendable {
     /// Whether the command has named the files, and the stack.
     public var namesFiles: Bool = false
     public var namesStack: Bool = false
+    /// The shell's `COMPOSE_FILE`; empty if it was not set, and nil after 0.9.0.
+    public var listedFiles: String?
     public var envFiles: [String] = []
     public var profiles: [String] = []
     public var edition: String?

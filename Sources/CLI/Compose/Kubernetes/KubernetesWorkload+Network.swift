@@ -91,7 +91,7 @@ extension KubernetesWorkload {
         }
         guard let port = route.port == HTTPRoute.exposedPort ? objects.surroundings.exposedPorts[spec.name] : route.port
         else { return note("\(missing): this node cannot tell the image's port, so add port to x-http") }
-        for key in [nil, HTTPRoute.Key.path, .port, .certificate] {
+        for key in [nil, HTTPRoute.Key.path, .port, .certificate, .compress] {
             rest.labels[HTTPRoute.label(key, ofRoute: route.number)] = nil
         }
         let service = objects.services.unused(like: name + "-http")

@@ -61,6 +61,11 @@ struct KubernetesWorkload {
         ]
         for label in derived + [StableNames.label] { rest.labels[label] = nil }
         container.labels[StackLabels.namespace] = nil
+        // The reader fills these in, and Kubernetes has defaults of its own.
+        let filled: [String] = [OwnLabel.undoesCrashes.name, OwnLabel.statedRebalance.name, UpdateOrder.fallbackLabel]
+        for label in filled + (spec.hasDefaultRebalance ? [Rebalance.label] : []) { rest.labels[label] = nil }
+        container.labels[FirstAnswer.label] = nil
+        if spec.rollback.order == spec.update.order { rest.rollback.order = UpdateConfig().order }
         let converted = KubernetesExport.converted
         (rest.name, rest.mode, rest.endpointMode) = (converted.name, converted.mode, converted.endpointMode)
         // These follow from the image, from labels, or from the service's history.

@@ -23,7 +23,6 @@ struct StackReader {
     private(set) var unsavedVolumes: Set<String> = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
-    private(set) var webDefaults = WebDefaults()
 
     init(loader: ComposeLoader, project: Project, stack: String, isPartial: Bool) {
         self.loader = loader
@@ -79,23 +78,11 @@ struct StackReader {
             try checkDecryptedVariables(in: service)
             try diagnostics.budget.checkTime(at: service.keyPlace)
         }
-        try edition?.check(misspeltKeys: diagnostics.misspeltKeys)
-        webDefaults.exempt = Set(Edition.exemptServices(in: root).map(\.key))
-        if edition?.rules.contains(.compressesResponses) == true, let section = root["services"] {
-            webDefaults.compress(&services, writtenIn: section)
-        }
+        let ownRoutes: [[HTTPRoute]] = services.map(\.spec.httpRoutes)
         for login in try translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
         resolveForwardAuth(of: &services, in: root)
         try checkTrafficRules(of: services, in: root)
-        if edition?.rules.contains(.guardsWebServices) == true, let section = root["services"] {
-            webDefaults.fill(&services, writtenIn: section)
-            for hint in webDefaults.hints { diagnostics.add(hint) }
-        }
-        if edition?.rules.contains(.awaitsBackups) == true { webDefaults.awaitBackups(&services) }
-        if edition?.rules.contains(.containsServices) == true, let section = root["services"] {
-            for fault in diagnostics.droppedProtections { try miss(fault) }
-            webDefaults.contain(&services, writtenIn: section, for: loader)
-        }
+        fillDefaults(of: &services, ownRoutes: ownRoutes, in: root)
         dropPrivilegedSteps(of: &services, root["services"])
         scheduleUpdates(of: &services, in: root)
         services.sort { $0.key < $1.key }
@@ -129,7 +116,7 @@ struct StackReader {
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
-            rollsBack: edition?.rules.contains(.rollsBackFailures) == true,
+            refusedKeys: diagnostics.refusedKeys,
             interpretedLines: diagnostics.interpretedLines, missingValues: diagnostics.missingValues,
             optionalFiles: diagnostics.optionalFiles,
             clearVariables: diagnostics.fileVariables.subtracting(loader.clearText.variables.keys).subtracting(

@@ -85,6 +85,8 @@ extension Field {
 struct InternalServices {
     fileprivate let services: [Field]
 
+    var keys: Set<String> { Set(services.map(\.key)) }
+
     /// Skips invalid settings, which the stack's reader refuses.
     ///
     /// - Parameter withKey: selects those with `x-egress` instead.
@@ -109,7 +111,7 @@ struct InternalServices {
     }
 
     /// The keys of the services that have a way out.
-    var opened: [String] {
+    fileprivate var opened: [String] {
         services.filter { service in
             let items: [Field] = (try? service["ports"]?.items()) ?? []
             let ports: [PortConfig] = items.flatMap { (try? PortNotation.ports($0)) ?? [] }
@@ -117,20 +119,6 @@ struct InternalServices {
             let hasRoute = service.written("x-http").map { $0.element.text != "false" } ?? false
             return hasRoute || labels.keys.contains(where: HTTPRoute.isLabel) || ports.contains { $0.mode == .ingress }
         }.map(\.key)
-    }
-
-    /// Adds `x-egress: none` to all, because a route may also come from a proxy's labels or a later update.
-    func close(in root: inout Element) throws(ComposeError) {
-        let keys = Set(services.map(\.key))
-        try root.change(["services"]) { section in
-            guard case .map(var entries) = section.content else { return }
-            for index in entries.indices where keys.contains(entries[index].key) {
-                let text = Element.Scalar(text: EgressRule.Reach.nothing.rawValue, isPlain: true)
-                let value = Element(content: .scalar(text), place: entries[index].keyPlace)
-                entries[index].value = entries[index].value.appending("x-egress", value)
-            }
-            section.content = .map(entries)
-        }
     }
 }
 

@@ -124,8 +124,7 @@ extension ServiceReader {
     private static let plainRuntimes = ["nvidia", "crun", "io.containerd.runc.v2", "container-init", "process"]
 
     mutating func dropProtection(_ fault: String, _ field: Field) {
-        let message = "\(fault); with \(Edition.key), the service does not start without it: correct or remove it"
-        stack.diagnostics.droppedProtections.append(ComposeError(message, at: field.place))
+        stack.diagnostics.refuse(field, "\(fault), and the service does not start without it", at: field.place)
     }
 
     private static let modes = [

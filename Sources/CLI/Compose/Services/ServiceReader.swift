@@ -172,8 +172,9 @@ struct ServiceReader {
         // Read by `readStartSteps`.
         case "pre_start": break
         case "volumes_from" where !field.isNullOrEmpty:
-            stack.diagnostics.unsupported(
-                field, advice: ": declare the volumes under volumes, and mount them in each service that uses them")
+            let advice = ": declare the volumes under volumes, and mount them in each service that uses them"
+            stack.diagnostics.unsupported(field, advice: advice)
+            stack.diagnostics.refuse(field, "\(field.path) is not supported" + advice, at: field.keyPlace)
         // These have no effect on running containers, which reach all ports of each other within a network.
         case "expose", "attach", "develop": break
         default: stack.diagnostics.unsupported(field)

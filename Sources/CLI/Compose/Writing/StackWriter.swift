@@ -17,13 +17,14 @@ public struct StackWriter {
     /// - Parameters:
     ///   - services: specs by their key in the file.
     ///   - networks: all networks of the cluster.
-    /// - Returns: also the reader's error, if the text cannot be checked against the edition.
+    /// - Returns: also the reader's error, if the text cannot be checked against the defaults.
     public static func text(
         of stack: String, services: [String: ServiceSpec], procedures: [ServiceProcedure] = [],
         networks: [Docker.Network]
     ) -> (text: String, fault: ComposeError?) {
         var fault: ComposeError?
-        func text(_ specs: [String: ServiceSpec], _ edition: Edition?, exempt: Set<String> = []) -> String {
+        let edition: Edition? = procedures.compactMap { Edition(rawValue: $0.edition) }.first
+        func text(_ specs: [String: ServiceSpec], exempt: Set<String>) -> String {
             write(stack, specs, procedures, networks, edition, exempt: exempt)
         }
         func read(_ text: String) -> [ServicePlan] {
@@ -33,18 +34,18 @@ public struct StackWriter {
                 return []
             }
         }
-        let plain = text(services, nil)
-        guard let edition = procedures.compactMap({ Edition(rawValue: $0.edition) }).first else { return (plain, nil) }
-        // As a stated label, it would untie the service from a volume that an edit adds.
         var specs = services
-        for (key, spec) in services where spec.hasDefaultRebalance {
-            specs[key]?.labels[Rebalance.label] = nil
+        for (key, spec) in services {
+            specs[key]?.labels[OwnLabel.undoesCrashes.name] = nil
+            // As a stated label, it would untie the service from a volume that an edit adds.
+            if spec.hasDefaultRebalance { specs[key]?.labels[Rebalance.label] = nil }
         }
-        // The edition must not fill in a setting that a service has declined, or lacks since a change by hand.
-        let same = zip(read(plain), read(text(specs, edition))).filter { $0.0.spec == $0.1.spec }.map { $0.0.key }
+        // The reader must not fill in a setting that a service has declined, or lacks since a change by hand.
+        let plain: [ServicePlan] = read(text(services, exempt: Set(services.keys)))
+        let same = zip(plain, read(text(specs, exempt: []))).filter { $0.0.spec == $0.1.spec }.map { $0.0.key }
         let exempt = Set(services.keys).subtracting(same)
         for key in exempt { specs[key] = services[key] }
-        return (text(specs, edition, exempt: exempt), fault)
+        return (text(specs, exempt: exempt), fault)
     }
 
     private static func write(
@@ -55,7 +56,7 @@ public struct StackWriter {
         var writer = StackWriter(stack: stack, networks: networks, addressed: Set(addressed.map(\.network.description)))
         let written = services.sorted { $0.key < $1.key }.map { key, spec -> (String, Element?) in
             let service = writer.service(spec, key: key, procedures.first { $0.service == spec.name })
-            return (key, exempt.contains(key) ? service?.appending(Edition.defaultsKey, .value(false)) : service)
+            return (key, exempt.contains(key) ? service?.appending(StackReader.defaultsKey, .value(false)) : service)
         }
         var sections: [(String, Element?)] = [
             (Edition.key, edition.map { .value($0.rawValue) }), ("services", .map(written)),

@@ -27,6 +27,9 @@ extension EngineClient {
         }
         try await plan.markOptionalEgress(self)
         plan.warnings = plan.warnings.map { clearText.masked($0) }
+        for (index, key) in plan.refusedKeys.enumerated() {
+            plan.refusedKeys[index].error = clearText.masked(key.error)
+        }
         // A value that the compose files spell out, such as a service's name, is no secret.
         let texts = files.map { String(decoding: $0.bytes, as: UTF8.self) } + [plan.name]
         let values = clearText.values
@@ -56,15 +59,23 @@ extension HiddenValues {
 }
 
 extension StackPlan {
-    /// Lets the edition's `x-egress` step back on the nodes that cannot filter. Other clusters keep their specs.
+    /// Lets the edition's `x-egress` step back on the nodes that cannot filter, and drops the rule of internal networks
+    /// where it closes nothing. Other clusters keep their specs.
     fileprivate mutating func markOptionalEgress(_ engine: EngineClient) async throws {
-        guard services.contains(where: \.hasDefaultEgress) else { return }
+        guard services.contains(where: { $0.hasDefaultEgress || $0.defaults?.closesNetworks == true }) else { return }
         let lacking = try await engine.get(["nodes"], as: [Docker.Node].self).flatMap {
             $0.Description?.Shortfalls ?? []
         }
         guard lacking.contains(Shortfall.Kind.egressRules.name) else { return }
-        for index in services.indices where services[index].hasDefaultEgress {
-            services[index].spec.task.container.labels[EgressRule.optionalLabel] = "true"
+        for (index, service) in services.enumerated() {
+            if let defaults = service.defaults, defaults.closesNetworks {
+                if service.spec.joinsIngress { continue }
+                let stated: String? = defaults.stated.task.container.labels[EgressRule.label]
+                services[index].spec.task.container.labels[EgressRule.label] = stated
+            }
+            if service.hasDefaultEgress {
+                services[index].spec.task.container.labels[EgressRule.optionalLabel] = "true"
+            }
         }
     }
 }

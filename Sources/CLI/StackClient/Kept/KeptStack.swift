@@ -82,6 +82,17 @@ package struct KeptStack: Sendable {
     package var textDifference: [String] { TextDifference.lines(from: original, to: project) }
 }
 
+extension EngineClient {
+    /// The plan of the kept files; nil if the stack has none that this user can read.
+    func lastPlan(ofStack name: String) async throws -> StackPlan? {
+        var muted = self
+        muted.output = CommandOutput { _ in }
+        let kept = try await KeptStack(name, muted)
+        // Stored variables may have changed so that the files no longer load.
+        return kept.exportNotes == nil ? try? await kept.plan(muted).plan : nil
+    }
+}
+
 extension KeptProject {
     /// A hash of the files.
     package var version: String {

@@ -192,6 +192,7 @@ package struct SpecFields {
     package var chosen: [FieldChange] {
         var plain = ServiceSpec(name: "", task: TaskSpec(container: ContainerSpec(image: "")))
         plain.hasStableNames = texts["deploy.mode"]?.hasSuffix("-job") != true
+        plain.labels[OwnLabel.undoesCrashes.name] = "true"
         return SpecFields(Docker.ServiceSpec(plain), network: { $0 }).changes(to: self)
             .filter { $0.new != nil && !$0.field.hasSuffix(StackLabels.namespace) }
             .map { FieldChange(field: $0.field, old: nil, new: $0.new) }

@@ -13,6 +13,9 @@ package struct KnownInputs: Hashable, Sendable {
         case lines = "lines "
         /// A digest of each setting whose variables come from `.env`.
         case settings = "settings "
+        /// A digest of each ``RefusedKey`` that the deployment has ignored. The managers hand a stack's entries that begin
+        /// with `read ` to its previews.
+        case ignored = "read without "
     }
 
     /// The managers cut a longer entry of a commit.
@@ -21,13 +24,18 @@ package struct KnownInputs: Hashable, Sendable {
     /// Stands for all variables of a `.env` that has too many to list.
     package static let anyVariable: String = "*"
 
+    /// The entry of a commit whose override file was read without being named.
+    package static let overrideEntry: String = "read override"
+
     package private(set) var entries: [String]
 
     package init(entries: [String]) { self.entries = entries }
 
     /// - Parameter dotEnv: the names of the variables in its `.env`; nil takes them from the plan.
     package init(of plan: StackPlan, dotEnv: Set<String>? = nil) {
-        entries = (dotEnv ?? Set(plan.envLines.keys)).sorted().map(Self.entry(ofVariable:))
+        entries = []
+        add(.ignored, Set(plan.refusedKeys.map { Self.digest($0.path) }))
+        entries += (dotEnv ?? Set(plan.envLines.keys)).sorted().map(Self.entry(ofVariable:))
         entries += plan.optionalFiles.map { Self.entry(ofFile: $0, in: plan) }.sorted()
         entries += Set(plan.missingValues.compactMap(\.id)).sorted()
         add(.clear, plan.clearVariables)
@@ -66,6 +74,12 @@ package struct KnownInputs: Hashable, Sendable {
     }
 
     // MARK: Questions
+
+    /// Nil after a deployment by 0.9.0.
+    func ignored(_ key: RefusedKey) -> Bool? { lists(Self.digest(key.path), in: .ignored) }
+
+    /// Nil after a deployment by 0.9.0.
+    package var hadOverride: Bool? { lists("", in: .ignored) == nil ? nil : entries.contains(Self.overrideEntry) }
 
     func lacked(_ missing: MissingValue) -> Bool { missing.id.map(entries.contains) ?? false }
 

@@ -13,7 +13,7 @@ enum SkippedStartSteps {
             survey.objects.service(named: name).map { $0.Spec.TaskTemplate?.ContainerSpec?.PreStart == nil } == true
         }
         if !running.isEmpty {
-            let last = try await lastPlan(of: survey.plan.name, engine)
+            let last = try await engine.lastPlan(ofStack: survey.plan.name)
             skipping.removeAll { service in
                 running.contains(service.spec.name)
                     && (last == nil || last?.service(named: service.spec.name)?.startStepFault != nil)
@@ -25,14 +25,5 @@ enum SkippedStartSteps {
                     "service \(service.spec.name) would start without its pre_start: \(service.startStepFault ?? "")",
                 remedy: "Change that, or run the command once for each version with x-pre-deploy")
         }
-    }
-
-    /// The plan of the kept files; nil if the stack has none that this user can read.
-    private static func lastPlan(of stack: String, _ engine: EngineClient) async throws -> StackPlan? {
-        var muted = engine
-        muted.output = CommandOutput { _ in }
-        let kept = try await KeptStack(stack, muted)
-        // Stored variables may have changed so that the files no longer load.
-        return kept.exportNotes == nil ? try? await kept.plan(muted).plan : nil
     }
 }

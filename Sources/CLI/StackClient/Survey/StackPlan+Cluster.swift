@@ -40,7 +40,7 @@ extension StackPlan {
     /// Finds the services whose `userns_mode: auto` may be as old as their tasks.
     mutating func deferUserNamespaces(_ objects: StackObjects, _ engine: EngineClient) async throws {
         let lacking = services.indices.filter { index in
-            let spec = services[index].spec
+            let spec = services[index].defaults?.stated ?? services[index].spec
             guard spec.task.container.userNamespace == .auto, let present = objects.service(named: spec.name) else {
                 return false
             }

@@ -93,14 +93,16 @@ extension StackPlan {
 
 extension StackObjects {
     /// Returns the service without replicas if it has been idle since its take-over, and nothing else would change.
-    func keepingIdle(_ wanted: WantedService) -> WantedService {
+    func keepingIdle(_ files: WantedService, _ defaults: FilledDefaults?) -> WantedService {
+        let wanted: WantedService = withDueDefaults(files, defaults)
         guard let existing = service(named: wanted.spec.name), TakenOver(of: existing.Spec)?.isIdle == true,
             existing.Spec.Mode?.Replicated?.Replicas == 0,
             // An exported text has the label itself, and states the replicas that it wants.
             wanted.spec.labels[TakenOver.label] != existing.Spec.Labels?[TakenOver.label]
         else { return wanted }
-        var idle = wanted
+        var idle = files
         (idle.spec.mode, idle.spec.labels[TakenOver.label]) = (.replicated(0), existing.Spec.Labels?[TakenOver.label])
+        idle = withDueDefaults(idle, defaults)
         return comparison.compare(idle, with: present(existing), restarts: false).isChange ? wanted : idle
     }
 }

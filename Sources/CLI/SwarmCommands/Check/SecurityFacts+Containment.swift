@@ -26,9 +26,8 @@ extension SecurityFacts {
         for spec in specs {
             let gaps = gaps(of: spec)
             if gaps.isEmpty { continue }
-            let edition = spec.stack == nil ? "" : ", or leave them to the line x-swarm-edition: 2027"
             let remedy = Self.remedy(
-                for: spec, "Set " + gaps.map { "`\($0.setting)`" }.joined(separator: ", ") + edition,
+                for: spec, "Set " + gaps.map { "`\($0.setting)`" }.joined(separator: ", "),
                 options: gaps.flatMap(\.option))
             if let index = found.firstIndex(where: { $0.remedy == remedy }) {
                 found[index].message += ", " + spec.name

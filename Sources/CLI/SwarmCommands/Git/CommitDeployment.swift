@@ -108,7 +108,8 @@ struct CommitDeployment {
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
-        var (plan, files, hidden) = try await plan(of: tree, in: checkout, deployed: deployed, stored: stored)
+        var (plan, search, hidden) = try await plan(of: tree, in: checkout, deployed: deployed, stored: stored)
+        let files: [String] = search.names
         let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
         let dotEnvs = folders.compactMap {
             try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes)
@@ -130,6 +131,7 @@ struct CommitDeployment {
         report.UnsetVariables = KnownInputs(of: plan, dotEnv: listed).entries
         report.UnsetVariables?.insert(contentsOf: HiddenFiles.entries(of: hidden), at: 0)
         report.UnsetVariables?.insert(contentsOf: try CommitFolders.entries(of: plan.folderPairs), at: 0)
+        if search.override != nil { report.UnsetVariables?.insert(KnownInputs.overrideEntry, at: 0) }
         // The service of a Dockerfile gets all stored variables.
         if !files.isEmpty {
             report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: KnownInputs.entryBytes)
@@ -177,15 +179,18 @@ struct CommitDeployment {
     private func plan(
         of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec], stored: StoredVariables
     ) async throws
-        -> (plan: StackPlan, composeFiles: [String], hidden: [HiddenFiles])
+        -> (plan: StackPlan, search: ProjectFiles, hidden: [HiddenFiles])
     {
         if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
             engine.output.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let edition = try job.Edition.map(Edition.option)
+        let choice: Bool? = KnownInputs(entries: job.Baseline?.UnsetVariables ?? []).hadOverride
+        let isNew: Bool = job.Baseline?.Revision == nil && job.Preview == nil
         let search = try CommitFiles.find(
             in: tree, given: job.Files, dotEnv: bytes(".env", in: checkout), isPreview: job.Preview != nil,
-            variables: job.Variables ?? [:], edition: edition, read: { bytes($0, in: checkout) })
+            variables: job.Variables ?? [:], readsOverride: isNew ? false : choice ?? edition.map { _ in true },
+            read: { bytes($0, in: checkout) })
         let names = search.names
         var files = StackFiles(checkout: checkout, composeFiles: names)
         files.isPreview = job.Preview != nil
@@ -217,13 +222,15 @@ struct CommitDeployment {
             let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
             for note in rules.notes { engine.output.warning("in a preview, \(note)") }
             plan = rules.plan
+            // The keys with which 0.9.0 has deployed the preview's stack are not known.
+            if choice == nil { plan.refusedKeys = [] }
         }
         CommitBuilds.nameImages(in: &plan)
         engine.output.warn(of: plan.warnings)
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }
-        return (plan, names, hidden)
+        return (plan, search, hidden)
     }
 
     /// The host name of a repository that has only a Dockerfile.

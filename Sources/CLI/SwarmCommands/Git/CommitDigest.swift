@@ -23,7 +23,10 @@ enum CommitDigest {
         func add(_ texts: String...) { add(Array(texts.map { "\($0.utf8.count):\($0)" }.joined().utf8)) }
         for (service, rest) in zip(plan.services, plan.servicesWithoutShippedBinds) {
             add("service", "\(service.choosesEndpointMode)")
-            add(rest.spec.serialized())
+            // A new default alone is no reason to undo changes by hand.
+            let spec: ServiceSpec = service.defaults?.withheld(from: rest.spec) ?? rest.spec
+            add(spec.serialized())
+            if service.defaults == nil { add("no defaults") }
             if service.build != nil {
                 guard let inputs = builds[service.spec.task.container.image] else { return nil }
                 add("build", inputs)
@@ -37,7 +40,7 @@ enum CommitDigest {
             for other in service.dependencies {
                 add("dependency", other.service, "\(other.condition) \(other.restarts) \(other.isRequired)")
             }
-            if let hook = service.procedure.hook { add(hook.job(for: rest.spec, hasTasks: false).serialized()) }
+            if let hook = service.procedure.hook { add(hook.job(for: spec, hasTasks: false).serialized()) }
             for bind in service.relativeBinds {
                 guard let entries = shipped(bind), !bind.asksToWrite else { return nil }
                 let isReadOnly = service.spec.task.container.mounts.contains { $0.target == bind.target && $0.readOnly }

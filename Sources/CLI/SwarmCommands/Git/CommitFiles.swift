@@ -16,21 +16,21 @@ enum CommitFiles {
     /// - Parameters:
     ///   - given: the files that the stack's source names.
     ///   - dotEnv: the content of the repository's `.env`.
+    ///   - readsOverride: the choice of the stack's last commit; nil if 0.9.0 has deployed it.
     ///   - read: the content of a file, also through a link; empty if there is none.
     /// - Returns: no file for a repository that has only a Dockerfile.
     static func find(
         in tree: CommitTree, given: [String]?, dotEnv: [UInt8], isPreview: Bool, variables: [String: String] = [:],
-        edition: Edition? = nil, read: (String) -> [UInt8] = { _ in [] }
+        readsOverride: Bool? = false, read: (String) -> [UInt8] = { _ in [] }
     ) throws -> ProjectFiles {
         var found = ProjectFiles(names: given ?? [])
         if found.names.isEmpty {
-            let committed = ComposeLoader.settings(inEnvironmentFile: dotEnv)
             let all = ComposeLoader.settings(inEnvironmentFile: dotEnv, environment: variables).merging(variables) {
                 $1
             }
             do throws(ComposeError) {
                 found = try ProjectFiles(
-                    variables: all, alwaysObeyed: committed, edition: edition, exists: tree.has, read: read)
+                    variables: all, readsOverride: readsOverride, exists: tree.has, read: read)
             } catch { throw CommandFailure(error.message) }
         }
         let names = found.names

@@ -11,7 +11,7 @@ struct ComposeOptions: ParsableArguments {
         name: [.customShort("c"), .customLong("compose-file")],
         help: ArgumentHelp(
             "Compose file, or - for standard input; later files override earlier ones; repeatable (default: those of the stack's "
-                + "last deployment from this folder, else compose.yaml, compose.yml, docker-compose.yml or docker-compose.yaml in this folder; with an edition also its override file, or COMPOSE_FILE)",
+                + "last deployment from this folder, else those of COMPOSE_FILE, else compose.yaml, compose.yml, docker-compose.yml or docker-compose.yaml in this folder with its override file)",
             valueName: "file"))
     var composeFile: [String] = []
 
@@ -151,7 +151,7 @@ struct ComposeOptions: ParsableArguments {
         let found: ProjectFiles
         do throws(ComposeError) {
             found = try ProjectFiles(
-                variables: variables, edition: edition, exists: { FileManager.default.fileExists(atPath: $0) },
+                variables: variables, exists: { FileManager.default.fileExists(atPath: $0) },
                 read: Self.content)
         } catch { throw CommandFailure(error.message) }
         guard !found.names.isEmpty else {
@@ -225,7 +225,7 @@ struct ComposeOptions: ParsableArguments {
     }
 
     /// Empty for a file that cannot be read.
-    private static func content(of path: String) -> [UInt8] {
+    static func content(of path: String) -> [UInt8] {
         (try? InputFile.bytes(path, limit: ComposeLoader.fileBytes)) ?? []
     }
 
@@ -249,7 +249,7 @@ struct ComposeOptions: ParsableArguments {
 
 extension Edition {
     static var help: ArgumentHelp {
-        ArgumentHelp("Read the compose files as if they had this x-swarm-edition, such as 2027", valueName: "year")
+        ArgumentHelp("Contain the services as this x-swarm-edition does, such as 2027", valueName: "year")
     }
 
     @Sendable static func option(_ year: String) throws -> Edition {

@@ -55,7 +55,7 @@ import Testing
     ])
     func interfaceKeysWarnUnlessTheyHold(networks: String, advice: String?) throws {
         let file = webFile("networks: \(networks)") + "networks: {a: {internal: true}, b: {}, c: {}}\n"
-        let found = try load(file + "x-swarm-edition: 2027").warnings.filter { $0.cause != .hint }
+        let found = try load(file).warnings.filter { $0.cause != .hint }
         #expect(found.map { $0.message.contains(advice ?? "") } == (advice == nil ? [] : [true]))
     }
 }

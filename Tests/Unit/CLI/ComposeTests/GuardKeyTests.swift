@@ -31,9 +31,9 @@ import Testing
         ("networks: [back]", true), ("networks: {back: {}}", true), ("networks: [back, default]", false),
         ("networks: [back]\nx-egress: public", false),
     ])
-    func theEditionKeepsInternalNetworksClosed(keys: String, isClosed: Bool) throws {
+    func internalNetworksStayClosed(keys: String, isClosed: Bool) throws {
         let text = webFile("x-http: shop.test\n" + keys) + "networks: {back: {internal: true}}\n"
         #expect((try guards("x-swarm-edition: 2027\n" + text)[EgressRule.label] == "none") == isClosed)
-        #expect(try guards(text)[EgressRule.label] != "none")
+        #expect((try guards(text)[EgressRule.label] == "none") == isClosed)
     }
 }

@@ -5,7 +5,16 @@ import Testing
 @Suite struct HTTPTests {
     private let users = "secrets:\n  users: {content: 'ann:$$5$$salt$$hash'}\n"
 
-    private func labels(_ spec: ServiceSpec) -> [String: String] { spec.labels.filter { HTTPRoute.isLabel($0.key) } }
+    private func labels(_ spec: ServiceSpec) -> [String: String] {
+        spec.labels.filter { HTTPRoute.isLabel($0.key) && !$0.key.hasSuffix(".compress") }
+    }
+
+    @Test func onlyAServicesOwnRoutesAreCompressedUnasked() throws {
+        let label = HTTPRoute.label(.compress, ofRoute: 1)
+        #expect(try web("x-http: a.test").spec.labels[label] == "true")
+        #expect(try web("x-http: {host: a.test, compress: false}").spec.labels[label] == "false")
+        #expect(try traefik("").services[0].spec.labels[label] == nil)
+    }
 
     @Test func everyFormBecomesLabels() throws {
         #expect(labels(try web("x-http: a.test").spec) == ["swarm.http": "a.test"])

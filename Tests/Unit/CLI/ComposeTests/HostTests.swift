@@ -185,7 +185,7 @@ import Testing
     ])
     func aSpecShowsWhyAUserNamespaceDoesNotFit(line: String, obstacle: String) throws {
         let task = try load("services: {web: {image: x, userns_mode: auto, \(line)}}").services[0].spec.task
-        #expect(task.container.userNamespace == .auto)
+        #expect(task.container.userNamespace == .required)
         #expect((task.userNamespaceObstacle ?? "") == obstacle)
     }
 

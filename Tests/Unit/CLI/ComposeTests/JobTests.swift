@@ -35,10 +35,10 @@ import Testing
         ("init: true", 2), ("restart: unless-stopped", 2), ("deploy: {restart_policy: {delay: 1s}}", 2),
         ("restart: 'no'", 0), ("restart: on-failure:7", 7), ("deploy: {restart_policy: {max_attempts: 0}}", 0),
     ])
-    func theEditionLimitsAttemptsUnlessTheyAreStated(line: String, restarts: Int) throws {
-        let job = try web("x-schedule: '@daily'\n" + line, rest: "x-swarm-edition: 2027\n")
+    func attemptsAreLimitedUnlessTheyAreStated(line: String, restarts: Int) throws {
+        let job = try web("x-schedule: '@daily'\n" + line)
         #expect(job.spec.task.restart.maxAttempts == UInt64(restarts))
-        #expect(try web("x-schedule: '@daily'").spec.task.restart.maxAttempts == 0)
+        #expect(try web("x-schedule: '@daily'\nx-swarm-defaults: false").spec.task.restart.maxAttempts == 0)
     }
 
     @Test(arguments: [

@@ -14,7 +14,7 @@ import Testing
         #expect(
             service.spec.labels == [
                 "b": "2", "c": "", "com.docker.stack.namespace": "app", "com.docker.stack.image": "web:1",
-                "swarm.names": "stable",
+                "swarm.names": "stable", "swarm.stack.undo-crashes": "true",
             ])
         #expect(service.networks == [NetworkUse(network: "app_default", aliases: ["web"])])
         let network = NetworkSpec(name: "app_default", labels: ["com.docker.stack.namespace": "app"])

@@ -5,44 +5,35 @@ import Testing
 @Suite struct WholeProjectTests {
     private let line = "x-swarm-edition: 2027\n"
 
-    private func search(_ files: [String: String], _ variables: [String: String] = [:]) throws -> ProjectFiles {
+    private func search(_ files: [String: String], _ variables: [String: String] = [:], readsOverride: Bool? = true)
+        throws -> ProjectFiles
+    {
         try ProjectFiles(
-            variables: variables, edition: nil, exists: { files[$0] != nil }, read: { Array((files[$0] ?? "").utf8) })
+            variables: variables, readsOverride: readsOverride, exists: { files[$0] != nil },
+            read: { Array((files[$0] ?? "").utf8) })
     }
 
-    @Test func anyOfTheFilesMayStateTheEdition() throws {
+    @Test func theFilesAreThoseOfCompose() throws {
         let (main, extra) = ("compose.yml", "docker-compose.override.yaml")
-        #expect(try search([main: "", extra: ""]).names == [main])
-        #expect(try search([main: line, extra: ""]).names == [main, extra])
-        #expect(try search([main: "", extra: line]).names == [main, extra])
-        #expect(try search([extra: line]).names.isEmpty)
+        #expect(try search([main: "", extra: ""]).names == [main, extra])
+        #expect(try search([extra: ""]).names.isEmpty)
         let list = ["COMPOSE_FILE": "a.yml;b.yml", "COMPOSE_PATH_SEPARATOR": ";"]
-        #expect(try search([main: ""], list).names == [main])
-        #expect(try search([main: "", extra: "", "b.yml": line], list).names == ["a.yml", "b.yml"])
-        #expect(try search([:], list).names == ["a.yml", "b.yml"])
+        #expect(try search([main: "", extra: ""], list).names == ["a.yml", "b.yml"])
+        #expect(throws: ComposeError.self) { try search([main: ""], ["COMPOSE_FILE": "ENC[AES256_GCM,data:x]"]) }
     }
 
-    @Test func anEncryptedListFailsOnlyWhereItApplies() throws {
-        let list = ["COMPOSE_FILE": "ENC[AES256_GCM,data:x]"]
-        #expect(try search(["compose.yml": ""], list).names == ["compose.yml"])
-        #expect(throws: ComposeError.self) { try search(["compose.yml": line], list) }
+    @Test func withoutAStoredChoiceTheOverrideIsReadAsByTheLastRelease() throws {
+        let (main, extra) = ("compose.yml", "compose.override.yml")
+        #expect(try search([main: "", extra: ""], readsOverride: nil).names == [main])
+        #expect(try search([main: line, extra: ""], readsOverride: nil).names == [main, extra])
+        #expect(try search([main: "", extra: line], readsOverride: nil).override == extra)
     }
 
-    @Test func oneHintGathersTheCases() throws {
+    @Test func anOverrideThatIsLeftOutIsNamed() throws {
         var reader = loader(stack: "app", environment: [:], files: [:])
-        reader.search = try search(["compose.yml": "", "compose.override.yml": ""])
-        let text = "services: {db: {image: a, restart: always}, seed: {image: a}}"
-        let hints = try reader.load(composeFiles([text])).warnings
-        #expect(hints.map(\.cause) == [.hint])
-        let message = try #require(hints.first).message
-        #expect(message.contains("compose.override.yml is not read") && message.contains("(seed)"))
-    }
-
-    @Test(arguments: ["", "restart: always", "deploy: {replicas: 1}", "ports: ['80:80']", "x-http: shop.test"])
-    func onlyAnUndecidedServiceCompletes(setting: String) throws {
-        let expected: RestartCondition = setting.isEmpty ? .onFailure : .any
-        #expect(try load(line + webFile(setting)).services[0].spec.task.restart.condition == expected)
-        #expect(try load(webFile(setting)).services[0].spec.task.restart == RestartPolicy())
+        reader.search = try search(["compose.yml": line, "compose.override.yml": ""], readsOverride: false)
+        let hints = try reader.load(composeFiles([webFile("")])).warnings
+        #expect(hints.map(\.cause) == [.hint] && "\(hints)".contains("name all files in COMPOSE_FILE"))
     }
 
     @Test(arguments: [

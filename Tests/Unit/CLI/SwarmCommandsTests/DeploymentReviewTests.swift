@@ -104,7 +104,7 @@ import Testing
     @Test func onlyRefusalsChangeExitCodes() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            let db = "db: {image: a, volumes: [\"/srv/d:/d\"], x-scheduler: cron}"
+            let db = "db: {image: a, volumes: [\"/srv/d:/d\"], x-team: shop}"
             _ = try await folder.stack("deploy", "services: {\(db), mailer: {image: a}}", on: engine)
             let text = "services: {\(db)}"
             for verb in ["diff", "deploy"] {
@@ -112,16 +112,22 @@ import Testing
                 #expect(kept.status == 0 && kept.stderr.contains("service app_mailer"), "\(kept)")
             }
             let typo = text.replacing("volumes", with: "volume")
-            for option in ["--dry-run", "--detach"] {
+            for option in ["--dry-run", "--detach", "--allow-loss"] {
                 let refused = try await folder.stack("deploy", typo, option, on: engine)
+                #expect(refused.status == 1 && refused.stderr.contains("correct or remove"), "\(refused)")
+            }
+            let routed = "services: {web: {image: a, deploy: {labels: {swarm.http: a.test, swarm.http.port: 80}}}}"
+            _ = try await folder.stack("deploy", routed, "--detach", on: engine)
+            let lossy = routed.replacing("swarm.http", with: "swarm_http")
+            for option in ["--dry-run", "--detach"] {
+                let refused = try await folder.stack("deploy", lossy, option, on: engine)
                 #expect(refused.status == 1 && (refused.stdout + refused.stderr).contains("--allow-loss"), "\(refused)")
             }
-            #expect(try await folder.stack("diff", typo, on: engine).status == 2)
-            for option in ["--dry-run", "--quiet"] {
-                let allowed = try await folder.stack("deploy", typo, option, "--allow-loss", on: engine)
+            #expect(try await folder.stack("diff", lossy, on: engine).status == 2)
+            for option in ["--dry-run", "--detach"] {
+                let allowed = try await folder.stack("deploy", lossy, option, "--allow-loss", on: engine)
                 #expect(
-                    allowed.status == 0 && allowed.stderr.contains("although service app_db would lose the bind"),
-                    "\(allowed)")
+                    allowed.status == 0 && allowed.stderr.contains("although service app_web would lose"), "\(allowed)")
             }
         }
     }

@@ -126,7 +126,10 @@ private struct StackAnswers {
                 try request(kind, payload.name, spec)
             }
         }
-        for service in plan.services {
+        for var service in plan.services {
+            // Docker's client keeps Docker's defaults.
+            service.spec = service.defaults?.withheld(from: service.spec) ?? service.spec
+            service.defaults = nil
             let spec = try objects.wanted(service, resolution: .never).spec
             try add(spec, "services", objects)
             guard updates else { continue }

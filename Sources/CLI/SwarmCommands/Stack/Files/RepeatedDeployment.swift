@@ -1,4 +1,5 @@
 import Compose
+import DockerSchema
 import FoundationEssentials
 import Primitives
 import StackClient
@@ -14,7 +15,15 @@ struct RepeatedDeployment {
     /// The options that were added, as a shell takes them.
     private(set) var words: [String] = []
 
-    var note: String? { words.isEmpty ? nil : "Repeating the last deployment from this folder: \(words.shellLine)" }
+    /// Tells how to read the files that Compose would, if the stack keeps another choice.
+    private var advice: String?
+
+    var note: String? {
+        let repetition: String? =
+            words.isEmpty ? nil : "Repeating the last deployment from this folder: \(words.shellLine)"
+        let lines: [String] = [repetition, advice].compactMap { $0 }
+        return lines.isEmpty ? nil : lines.joined(separator: "\n")
+    }
 
     /// - Throws: ``CommandFailure`` if the folder has deployed several stacks, an env file is gone, or a deployer
     ///   may have chosen the options.
@@ -38,9 +47,18 @@ struct RepeatedDeployment {
             // Faults of the files are reported first, and then this one.
             return
         }
-        guard let (stack, last) = found else { return }
+        if let (stack, last) = found { try complete(typed, probe, by: last, of: stack, named: own?.name, shell: shell) }
+        try await keepChoiceOfFiles(shell: shell, engine)
+    }
+
+    /// - Parameter own: the name that the files give.
+    private mutating func complete(
+        _ typed: ComposeOptions, _ probe: ComposeOptions, by last: FolderDeployment, of stack: String,
+        named own: String?, shell: [String: String]
+    ) throws {
+        let shipsFiles: Bool = self.shipsFiles
         try adopt(last, usual: try? probe.names, shell: shell)
-        if name == nil, stack != own?.name, last.namesStack {
+        if name == nil, stack != own, last.namesStack {
             self.name = stack
             words.append(stack)
         }
@@ -56,6 +74,41 @@ struct RepeatedDeployment {
             self.shipsFiles = shipsFiles
             words = []
         }
+    }
+
+    /// Leaves out the override file and `COMPOSE_FILE` if the stack's last deployment has done so.
+    private mutating func keepChoiceOfFiles(shell: [String: String], _ engine: EngineClient) async throws {
+        var probe: ComposeOptions = files
+        probe.composeFile = []
+        probe.envFile = files.envFile.filter(ComposeOptions.isRepeatable)
+        guard let usual = ProjectFiles.usualNames.first(where: ComposeOptions.isRepeatable),
+            let whole = try? probe.names, whole != [usual]
+        else { return }
+        let options: String = whole.flatMap { ["-c", $0] }.shellLine
+        if files.composeFile.isEmpty {
+            let named: String? = try name ?? probe.defaultStack()?.name
+            probe.composeFile = [usual]
+            guard let stack = try name ?? probe.defaultStack()?.name else { return }
+            let known: [FolderDeployment] = try await engine.origins(ofStack: stack).first?.origin.folders ?? []
+            // A pipeline may have another folder each time, but a namesake of files that name another stack is no match.
+            let own: FolderDeployment? = known.first { $0.folder == ComposeOptions.namingFolder(of: usual) }
+            guard let last = own ?? (stack == named ? known.first : nil) else {
+                let hasEdition: Bool =
+                    files.edition != nil
+                    || ProjectFiles.haveEdition([usual] + whole, variables: shell, read: ComposeOptions.content)
+                if hasEdition || stack != named { return }
+                let filters = try EngineClient.filters([EngineClient.stackFilter(stack)])
+                if try await engine.get(["services"], filters, as: [Docker.Service].self).isEmpty { return }
+                throw CommandFailure(
+                    "stack \(stack) does not keep the names of its files: name them with `-c \(usual)` or `\(options)`",
+                    status: .wrongUsage)
+            }
+            guard last.leavesOut(whole, listed: shell[ProjectFiles.variable]) else { return }
+            files.composeFile = [usual]
+        }
+        guard files.composeFile == [usual] else { return }
+        advice =
+            "Only \(usual) is read, as at the stack's last deployment. To change that, deploy once with: \(options)"
     }
 
     /// The stack that the working folder stands for, and its last deployment from there.
@@ -119,11 +172,26 @@ struct RepeatedDeployment {
         }
         // A deleted override file is left out, as under Compose. A link may lead to another release by now.
         let named: [String] = last.files.filter(ComposeOptions.isRepeatable).map(shown)
-        guard last.namesFiles, shell[ProjectFiles.variable] == nil, named.first == last.files.first.map(shown),
+        guard last.namesFiles, !last.givesWay(to: shell[ProjectFiles.variable]),
+            named.first == last.files.first.map(shown),
             ComposeOptions.namingFolder(of: named.first) == last.folder, named != usual
         else { return }
         files.composeFile = named
         words = named.flatMap { ["-c", $0] } + words
+    }
+}
+
+extension FolderDeployment {
+    /// Whether the shell's `COMPOSE_FILE` is new, and so counts as a typed option.
+    fileprivate func givesWay(to listed: String?) -> Bool {
+        listed != nil && listedFiles != nil && listed != listedFiles
+    }
+
+    /// Whether it has chosen other files than those that Compose finds. A search by 0.9.0 may have ignored some.
+    fileprivate func leavesOut(_ found: [String], listed: String?) -> Bool {
+        let names: [Substring] = files.map { $0.split(separator: "/").last ?? "" }
+        return (namesFiles || listedFiles == nil) && !givesWay(to: listed)
+            && !found.allSatisfy { names.contains($0.split(separator: "/").last ?? "") }
     }
 }
 
@@ -141,6 +209,7 @@ extension ComposeOptions {
             files: Self.paths(of: names))
         command.namesFiles = !composeFile.isEmpty
         command.namesStack = namesStack
+        command.listedFiles = ProcessInfo.processInfo.environment[ProjectFiles.variable] ?? ""
         command.envFiles = Self.paths(of: envFile)
         command.profiles = profile
         command.edition = edition?.rawValue

@@ -159,9 +159,9 @@ import Testing
     @Test func `A draft is previewed as by stack diff, deployed, and edited`() async throws {
         try await FakeEngine.serve { engine in
             let client = try client(engine)
-            let preview = try await client.preview(StackDraft(name: "app", compose: Self.small + "\nodd: 1"))
+            let preview = try await client.preview(StackDraft(name: "app", compose: Self.small + "\nmodels: {}"))
             let diff = try await ComposeFolder().stack("diff", Self.small, "--resolve-image", "changed", on: engine)
-            #expect(preview.text == "WARNING: compose.yml:3: odd is not supported and ignored\n" + diff.stdout)
+            #expect(preview.text == "WARNING: compose.yml:3: models is not supported and ignored\n" + diff.stdout)
             #expect(!preview.isSame)
             #expect(preview.command == "swarmctl stack deploy -c compose.yml --resolve-image changed app")
             #expect(try await names(engine) == [])
@@ -270,7 +270,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let file = "x-swarm-edition: 2027\nservices: {web: {image: 'web:1', pids_limit: -1}}"
             let deployed = try await ComposeFolder().stack(
-                "deploy", file, "--detach", "--on-failure=keep", Self.bare, on: engine)
+                "deploy", file, "--detach", Self.bare, on: engine)
             #expect(deployed.status == 0, "\(deployed)")
             let source = try await client(engine).stackSource("app")
             #expect(source.compose.hasPrefix("x-swarm-edition: ") && source.notes.count == 1, "\(source)")

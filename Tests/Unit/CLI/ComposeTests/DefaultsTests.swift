@@ -2,7 +2,7 @@ import ClusterModel
 import Compose
 import Testing
 
-@Suite struct EditionTests {
+@Suite struct DefaultsTests {
     private let line = "x-swarm-edition: 2027\n"
 
     static let misspelt: [(String, String)] = [
@@ -20,12 +20,16 @@ import Testing
         (webFile("") + "volumes: {my.data: {externel: true}}", "did you mean external?"),
         (webFile("") + "netwroks: {back: {}}", "did you mean networks?"),
         (webFile("") + "x-ship-file: true", "did you mean x-ship-files?"),
+        (webFile("volumes_from: [db]"), "declare the volumes under volumes"),
     ]
 
-    @Test(arguments: misspelt) func aMisspeltKeyIsAnErrorOnlyWithTheEdition(text: String, advice: String) throws {
+    private func refusals(_ text: String, files: [String: String] = [:]) throws -> String {
+        try load(text, files: files).refusedKeys.map(\.error.description).joined(separator: "\n")
+    }
+
+    @Test(arguments: misspelt) func aMisspeltKeyIsRefused(text: String, advice: String) throws {
         #expect(try !warnings(text).isEmpty)
-        let error = fault(line + text)
-        #expect(error.contains(advice) && error.contains("an error with x-swarm-edition: 2027"))
+        #expect(try refusals(text).contains(advice))
     }
 
     /// A service's keys, whether it starts first, and its first request.
@@ -43,17 +47,17 @@ import Testing
     ]
 
     @Test(arguments: webServices) func webServicesAreGuarded(keys: String, startsFirst: Bool, request: String?) throws {
-        let spec = try load(line + webFile(keys)).services[0].spec
+        let spec = try web(keys).spec
         #expect((spec.update.order == .startFirst) == startsFirst && spec.rollback.order == spec.update.order)
         #expect((spec.labels[UpdateOrder.fallbackLabel] != nil) == startsFirst)
         #expect(spec.task.container.labels[FirstAnswer.label] == request)
         #expect(spec.labels[OwnLabel.keepVisitors.name] == nil)
-        let plain = try load(webFile(keys)).services[0].spec
+        let plain = try web(keys + "\nx-swarm-defaults: false").spec
         #expect(plain.update.order == .stopFirst && plain.task.container.labels[FirstAnswer.label] == nil)
     }
 
     @Test func theLabelForVisitorsOfAPortNamesItsReplacement() throws {
-        let found = try warnings(line + webFile("deploy: {labels: [swarm.stack.keep-visitors=true]}"))
+        let found = try warnings(webFile("deploy: {labels: [swarm.stack.keep-visitors=true]}"))
         #expect(found.count == 1 && "\(found)".contains("set x-readiness"))
     }
 
@@ -75,34 +79,31 @@ import Testing
         reader.macvlanNetworks = ["lan"]
         let files = composeFiles([line + webFile(keys) + "\nnetworks: {lan: {external: true}}"])
         #expect(containment(try reader.load(files)) == expected)
-        let printed = try reader.merge(files).text.split(separator: "\n").filter { !$0.hasPrefix("x-swarm-edition") }
-        #expect(containment(try load(printed.joined(separator: "\n"))) == expected)
+        #expect(containment(try reader.load(composeFiles([try reader.merge(files).text]))) == expected)
     }
 
     @Test func containmentNeedsTheEdition() throws {
         #expect(containment(try load(webFile(""))) == "host 0 any")
+        #expect(containment(try load(line + webFile("x-swarm-defaults: false"))) == "host 0 any")
     }
 
     @Test(arguments: [
         "runtime: runsc", "isolation: hyperv", "security_opt: [seccomp=none.json]", "security_opt: ['label:type:a_t']",
     ])
-    func aMissingSandboxIsAnErrorOnlyWithTheEdition(keys: String) throws {
+    func aMissingSandboxIsRefused(keys: String) throws {
         #expect(try warnings(webFile(keys)).count == 1)
-        #expect(fault(line + webFile(keys)).contains("does not start without it"))
+        #expect(try refusals(webFile(keys)).contains("does not start without it"))
     }
 
     @Test func aRuntimeThatIsNoSandboxStaysAWarning() throws {
-        #expect(try warnings(line + webFile("runtime: nvidia")).count == 1)
+        #expect(try warnings(webFile("runtime: nvidia")).count == 1)
+        #expect(try refusals(webFile("runtime: nvidia")).isEmpty)
     }
 
     @Test func ownAndUnsupportedKeysPass() throws {
-        let text = line + "x-defaults: {a: b}\n" + webFile("x-team: shop\ncredential_spec: {file: a.json}")
+        let text = "x-defaults: {a: b}\n" + webFile("x-team: shop\ncredential_spec: {file: a.json}")
         #expect(try warnings(text).count == 1)
-    }
-
-    @Test func theErrorNamesTheOtherPlaces() {
-        let error = fault(line + webFile("comand: a"), "services: {web: {lables: [a=b]}}")
-        #expect(error.hasPrefix("compose.yml:5:5: ") && error.hasSuffix("more at second.yml:1)"))
+        #expect(try refusals(text).isEmpty)
     }
 
     @Test(arguments: ["2026", "2028", "true", "''"]) func anUnknownYearIsRefused(year: String) {
@@ -118,14 +119,28 @@ import Testing
     @Test func anIncludedFileGetsTheEditionButDoesNotSetIt() throws {
         let (main, part) = ("include: [/part.yml]\n", webFile("comand: a"))
         #expect(try load(main, files: ["/part.yml": line + part]).warnings.map(\.cause) == [.hint, .setting])
-        #expect(fault(line + main, files: ["/part.yml": part]).contains("did you mean command?"))
-        #expect(fault(line + main, files: ["/part.yml": "servces: {}"]).contains("did you mean services?"))
+        #expect(containment(try load(line + main, files: ["/part.yml": part])) == "preferred 4096 no-metadata")
+        #expect(try refusals(main, files: ["/part.yml": part]).contains("did you mean command?"))
+        #expect(try refusals(main, files: ["/part.yml": "servces: {}"]).contains("did you mean services?"))
     }
 
     @Test func theOptionCountsAndIsPrinted() throws {
         var reader = loader(stack: "app", environment: [:], files: [:])
         reader.edition = .year2027
-        let printed = try reader.merge(composeFiles([webFile("")])).text
-        #expect(fault(printed, webFile("comand: a")).contains("did you mean command?"))
+        #expect(
+            containment(try load(try reader.merge(composeFiles([webFile("")])).text)) == "preferred 4096 no-metadata")
+    }
+
+    /// As stated values, they would replace the tasks of a service that does not have them yet.
+    @Test func noDefaultIsPrinted() throws {
+        let text = try loader().mergedText(composeFiles([webFile("x-http: shop.test")]))
+        #expect(!text.contains("labels") && !text.contains("start-first") && !text.contains("compress"), "\(text)")
+    }
+
+    @Test(arguments: ["", "restart: always", "deploy: {replicas: 1}", "ports: ['80:80']", "x-http: shop.test"])
+    func onlyAnUndecidedServiceCompletes(setting: String) throws {
+        let expected: RestartCondition = setting.isEmpty ? .onFailure : .any
+        #expect(try web(setting, rest: "  zoo: {image: a, restart: always}").spec.task.restart.condition == expected)
+        #expect(try web(setting, rest: "  zoo: {image: a}").spec.task.restart == RestartPolicy())
     }
 }

@@ -1,0 +1,80 @@
+import ClusterModel
+import Compose
+import Deploying
+import DockerSchema
+import Primitives
+import Testing
+
+@testable import StackClient
+
+/// The defaults that a running service gets, and when.
+@Suite struct DueDefaultsTests {
+    private static let without: String = ", x-swarm-defaults: false"
+
+    private func service(_ keys: String, others: String = "") throws -> ServicePlan {
+        let loader = ComposeLoader(stack: "app", environment: [:], folder: "/srv/app") { _ in [] }
+        let networks = "networks: {a: {internal: true}, b: {internal: true}}"
+        let text = "{services: {web: {image: 'web:1', \(keys)}, \(others)}, \(networks)}"
+        return try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))]).services[0]
+    }
+
+    /// The spec that a deployment writes; nil if it leaves the service as it is.
+    private func written(_ new: ServicePlan, over old: ServicePlan) throws -> ServiceSpec? {
+        var objects = StackObjects()
+        for name in ["app_default", "app_a", "app_b"] { objects.expect("networks", name) }
+        let spec = try objects.wanted(old, resolution: .never).spec
+        objects.services = [Docker.Service(ClusterModel.Service(id: ServiceID(value: 1), spec: spec))]
+        guard case .update(_, let desired) = try objects.step(for: new, .init(resolution: .never, prunes: false)) else {
+            return nil
+        }
+        return desired
+    }
+
+    @Test(arguments: [
+        "x-http: a.test, deploy: {replicas: 2}", "x-schedule: '@daily'", "networks: [a], ports: ['80:80']",
+        "userns_mode: auto", "security_opt: [apparmor=mine]",
+    ])
+    func unchangedFilesChangeNothing(keys: String) throws {
+        #expect(try service(keys).spec != service(keys + Self.without).spec)
+        #expect(try written(service(keys), over: service(keys + Self.without)) == nil)
+        #expect(try written(service(keys), over: service(keys)) == nil)
+    }
+
+    @Test func aChangeBringsTheDefaultsThatReplaceNoMoreTasks() throws {
+        let old = try service("x-http: a.test" + Self.without)
+        let scaled = try #require(try written(service("x-http: a.test, deploy: {replicas: 2}"), over: old))
+        #expect(scaled.update.order == .startFirst && scaled.task.container.labels[FirstAnswer.label] == nil)
+        let replaced = try #require(try written(service("x-http: a.test, user: a"), over: old))
+        #expect(replaced.update.order == .startFirst && replaced.task.container.labels[FirstAnswer.label] != nil)
+    }
+
+    @Test func aValueThatIsNoLongerStatedGivesWayAtOnce() throws {
+        let old = try service("x-schedule: '@daily', restart: 'on-failure:7'")
+        #expect(try written(service("x-schedule: '@daily'"), over: old)?.task.restart.maxAttempts == 2)
+    }
+
+    @Test(arguments: [
+        ("networks: [a], user: a", false), ("networks: [a, b]", true), ("networks: [a], ports: ['80:80']", true),
+    ])
+    func internalNetworksCloseWhenTheNetworksChange(keys: String, isClosed: Bool) throws {
+        let spec = try #require(try written(service(keys), over: service("networks: [a]" + Self.without)))
+        #expect((spec.task.container.egress != nil) == isClosed)
+    }
+
+    @Test func aRunningServiceKeepsWhatAnExitWithZeroMeans() throws {
+        let server = "zoo: {image: a, restart: always}"
+        let worker = try written(service("user: b", others: server), over: service("user: a"))
+        #expect(worker?.task.restart.condition == .any)
+        let seed = try written(service("user: b"), over: service("user: a", others: server))
+        #expect(seed?.task.restart.condition == .onFailure)
+    }
+
+    @Test func onlyANewSandboxIsBinding() throws {
+        let keys = "userns_mode: auto, security_opt: [apparmor=mine]"
+        for (old, isBinding) in [(keys + Self.without, false), ("init: true", true)] {
+            let container = try #require(try written(service(keys + ", user: a"), over: service(old))).task.container
+            #expect((container.userNamespace == .required) == isBinding)
+            #expect((container.labels[HostSettings.appArmorRequiredLabel] != nil) == isBinding)
+        }
+    }
+}
