@@ -24,7 +24,7 @@ class Visited(Site):
 
     host, path, has_route = "shop.test", "/", False
 
-    def file(self, keys: Keys: bool = False, **others: Keys) -> Keys:
+    def file(self, keys: Keys, **others: Keys) -> Keys:
         entry = {} if self.has_route else {"x-http": [], "ports": [f"{self.port}:8000"]}
         return super().file(entry | keys, **others) | {"configs": {"shop.py": {"content": HOST_APP}}}
 
@@ -42,20 +42,20 @@ class Visited(Site):
             except (OSError, http.client.HTTPException) as error:
                 return repr(error)
 
-    def update(self, old: Keys, new: Keys: bool, **keys: object) -> Result:
+    def update(self, old: Keys, new: Keys, **keys: object) -> Result:
         first = self.deploy(self.file(variables(RELEASE="1", **old) | keys))
         self.assertNotIn("ALLOWED_HOSTS", first.output)
         self.becomes(self.visit, "200 1")
         with self.visitors() as self.answers:
             return self.deploy(self.file(variables(**new) | keys), must_succeed=False, seconds=240)
 
-    def is_named(self, old: Keys, new: Keys, words: str, kind: str: bool = False, **keys: object) -> None:
+    def is_named(self, old: Keys, new: Keys, words: str, kind: str, **keys: object) -> None:
         """Without the request for a first answer, the update succeeds."""
         result = self.update(old, new, **keys | {"x-swarm-defaults": False})
         self.assertEqual((result.status, result.stderr.count(words)), (0, 1), result.output)
         eventually(lambda: self.assertIn(f"{kind}/{self.name}_web", self.advice()))
 
-    def is_green(self, old: Keys, new: Keys: bool = True, **keys: object) -> None:
+    def is_green(self, old: Keys, new: Keys, **keys: object) -> None:
         result = self.update(old, new, **keys)
         self.assertEqual(result.status, 0, result.output)
         self.assertNotRegex(result.output + self.advice(), "ALLOWED_HOSTS|redirect")
@@ -105,7 +105,7 @@ def hosts(names: str, code: str = "") -> Keys:
 class DjangoSite(Visited, Cell):
     budget_seconds = 400
 
-    def file(self, keys: Keys: bool = False, **others: Keys) -> Keys:
+    def file(self, keys: Keys, **others: Keys) -> Keys:
         self.build("notes:1")
         web = {"image": "notes:1", "volumes": [], "entrypoint": "python3 -Bm gunicorn --chdir / -b :8000"}
         file = super().file(web | {"command": "shop:app"} | keys, **others)
