@@ -114,14 +114,14 @@ class EgressInUse(GuardCase):
                 self.swarmctl(*inside, PYTHON, "-c", send)
         self.assertEqual([inbox.recv(10), inbox.recv(10)], [b"twin"] * 2)
 
-    def test_internal_networks_stay_closed_with_the_edition(self) -> None:
+    def test_internal_networks_stay_closed(self) -> None:
         web = self.service(command="httpd -f -h /www", **{"x-http": {"host": "in.test", "port": 80}})
         web["x-http"]["certificate"] = "none"
         services = {"web": web, "db": self.service(ports=[f"{self.port}:90"])}
         file = {"services": services, "networks": {"default": {"internal": True}}}
-        self.assertIn("a way out of internal networks (web, db)", self.deploy(file, "--strict").stderr)
-        self.assertEqual([self.ask(key, DATABASE) for key in services], ["open"] * 2)
-        self.assertNotIn("internal", self.deploy(file | {"x-swarm-edition": 2027}).stderr)
+        self.deploy(file | {"services": {"db": services["db"] | {"x-egress": "any"}}}, "--strict")
+        self.assertEqual(self.ask("db", DATABASE), "open")
+        self.deploy(file, "--strict")
         self.becomes(lambda: [self.ask(key, DATABASE) for key in services], ["refused"] * 2)
         self.becomes(lambda: self.visit(STRANGERS, self.port, "n2"), "open open")
         get = ("busybox", "wget", "-qO-", "--header", "Host: in.test")

@@ -77,7 +77,7 @@ class LongMaintenance(MaintenanceCase):
         self.kill("n1")
         self.start("n1")
         self.becomes(lambda: len(self.tasks(f"{self.name}_{CLIENTS[-1]}")), 1)
-        self.deploy(self.file(2, service=CLIENTS[-1]), "--edition", "2027")
+        self.deploy(self.file(2, service=CLIENTS[-1]), "--on-failure=rollback")
         self.assertEqual({self.visit(node=node)[0] for node in self.nodes * 100}, {503})
         self.swarmctl("status")
         self.swarmctl("stack", "rm", self.name)

@@ -83,7 +83,7 @@ class OwnProviders(ProviderCase):
         peer = [f"{SUPPORT / 'tls_peer.py'}:/peer.py:ro", f"{self.pem}:/peer.pem:ro"]
         web = WEB | {"command": [PYTHON, "-BES", "/peer.py"], "volumes": ["/usr:/usr:ro", *peer], "deploy": QUICK}
         routes = [{"host": ["b.test", "c.test"], "port": 443, "protocol": "https"}, {"host": "d.test", "port": 80}]
-        self.deploy({"x-swarm-edition": 2027, "services": {"web": web | {"x-http": routes}}})
+        self.deploy({"services": {"web": web | {"x-http": routes}}})
         self.addCleanup(self.swarmctl, "stack", "rm", self.name)
         self.becomes(lambda: self.visit("http://d.test/"), "sni=None host=d.test bytes=0")
         for host, version in [("b.test", "--http1.1"), ("c.test", "--http1.1"), ("b.test", "--http2-prior-knowledge")]:

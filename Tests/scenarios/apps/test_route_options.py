@@ -44,7 +44,7 @@ class RouteOptions(LabCase):
             "deploy": {"replicas": 3, "update_config": {"monitor": "100ms"}},
             "x-http": [route | {"port": 80} for route in ROUTES],
         }
-        model = {"x-swarm-edition": 2027, "services": {"web": web}, "secrets": {"users": {"file": str(users)}}}
+        model = {"services": {"web": web}, "secrets": {"users": {"file": str(users)}}}
         stack = cls.bed.work / "door.yml"
         stack.write_text(json.dumps(model).replace("$", "$$"))
         run(cls.lab.swarmctl, "-H", cls.bed.socket(), "stack", "deploy", "--resolve-image=never", "-c", stack, "door")
@@ -99,7 +99,7 @@ class RouteOptions(LabCase):
         self.swarmctl("service", "update", "--no-http", f"{self.name}_web")
         self.assertNotIn("old.test", self.swarmctl("http", "ls", must_succeed=False).stdout)
 
-    def test_the_edition_compresses_pages(self) -> None:
+    def test_pages_are_compressed_unasked(self) -> None:
         with self.request("site.test", "/page") as answer:
             self.assertEqual(gzip.decompress(answer.read()), PAGE)
         with self.request("plain.test", "/page") as answer:

@@ -4,7 +4,6 @@ from typing import Any
 
 from harness import IMAGE, LabCase, slow
 
-EDITION = {"x-swarm-edition": 2027}
 EXPOSING = "exposing:1"
 AFTER_MIGRATION = {"migrate": {"condition": "service_completed_successfully"}}
 IDLE = "sleep 999 & wait"
@@ -52,7 +51,7 @@ class FirstMigrations(SetUpCase):
 
     def test_hook_waits_for_the_port_of_the_image(self) -> None:
         services = {"db": self.program(DATABASE, image=EXPOSING), "web": self.hooked(QUERY, depends_on=["db"])}
-        self.deploy(EDITION | {"services": services})
+        self.deploy({"services": services})
         self.assertEqual(self.runs(), 1)
 
     def test_hook_waits_although_the_temporary_server_is_healthy(self) -> None:
@@ -90,27 +89,28 @@ class FirstMigrations(SetUpCase):
 
     def test_dependency_that_never_listens_fails_no_short_timeout(self) -> None:
         worker = self.program(IDLE, depends_on=["db"], restart="on-failure")
-        file = EDITION | {"services": {"db": self.program(IDLE, image=EXPOSING), "worker": worker}}
+        file = {"services": {"db": self.program(IDLE, image=EXPOSING), "worker": worker}}
         said = self.deploy(file, "--timeout=15s").stderr
         self.assertRegex(said, "_db runs, but accepts no connections at port 5432 or 5433; .* deployed anyway")
 
     def test_stack_stays_for_a_slow_database_that_exposes_nothing(self) -> None:
         db = self.program(f"until [ -e /out/runs ]; do sleep 0.2; done; sleep 12; {SERVER}")
         db["volumes"] = [f"{self.folder}:/out:ro"]
-        file = EDITION | self.migrated(self.counted(QUERY, depends_on=["db"]), db=db)
-        self.fails_with("began to listen only afterwards", self.deploy, file)
+        file = self.migrated(self.counted(QUERY, depends_on=["db"]), db=db)
+        self.fails_with("non-zero exit", self.deploy, file)
+        self.becomes(lambda: self.swarmctl("exec", f"{self.name}_db.1", *QUERY.split()).status, 0)
         self.deploy(file)
         self.assertEqual(self.runs(), 2)
 
     def test_broken_hook_runs_once_and_is_rolled_back(self) -> None:
         services = {"db": self.program(SERVER, image=EXPOSING), "web": self.hooked("false", depends_on=["db"])}
-        self.fails_with("x-pre-deploy failed", self.deploy, EDITION | {"services": services})
+        self.fails_with("x-pre-deploy failed", self.deploy, {"services": services}, "--on-failure=rollback")
         self.assertEqual((self.runs(), self.bed.get("/services", filters={"name": [f"{self.name}_db"]})), (1, []))
 
     def test_status_has_the_output_of_a_migration_without_a_client(self) -> None:
         services = {"migrate": self.program("echo no such table; false", restart="no")}
         services["web"] = self.program(f"echo all is well; {IDLE}")
-        self.deploy(EDITION | {"services": services}, "--detach")
+        self.deploy({"services": services}, "--detach")
         self.fails_with("non-zero exit", self.swarmctl, "stack", "wait", self.name)
         self.becomes(lambda: "no such table" in self.swarmctl("stack", "status", self.name).stdout, True)
         self.assertNotIn("all is well", self.swarmctl("stack", "status", self.name).stdout)
@@ -164,7 +164,7 @@ class RepeatedDeployments(SetUpCase):
         self.assertEqual(self.runs(), 2)
 
     def test_stopped_service_starts_without_its_hook(self) -> None:
-        file = EDITION | {"services": {"worker": self.hooked("true")}}
+        file = {"services": {"worker": self.hooked("true", restart="on-failure")}}
         self.deploy(file)
         self.docker("stop", self.container("worker")["ContainerID"])
         self.becomes(lambda: self.tasks(f"{self.name}_worker"), [])
@@ -174,7 +174,7 @@ class RepeatedDeployments(SetUpCase):
     def test_database_that_has_shut_down_starts_and_a_completed_service_does_not(self) -> None:
         db = {"image": IMAGE, "entrypoint": ["/postgres"], "configs": [{"source": "postgres", "mode": 0o555}]}
         script = self.write("postgres", f"#!/bin/sh\ntrap 'exit 0' TERM; {SERVER}")
-        file = EDITION | {"services": {"db": db, "seed": self.counted(SERVER)}}
+        file = {"services": {"db": db, "seed": self.counted(SERVER, restart="on-failure")}}
         file["configs"] = {"postgres": {"file": str(script)}}
         self.deploy(file)
 

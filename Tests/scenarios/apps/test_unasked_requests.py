@@ -5,7 +5,6 @@ from typing import Any
 from harness import IMAGE, LabCase, eventually, slow
 
 Keys = dict[str, Any]
-EDITION = {"x-swarm-edition": 2027}
 BOX = {"image": IMAGE, "init": True, "deploy": {"update_config": {"monitor": "1s"}}}
 ANSWER = r"printf 'HTTP/1.1 200 OK\r\n\r\n'; cat >/dev/null"
 # The test decides when the application listens.
@@ -31,17 +30,17 @@ class Requests(LabCase):
     def route(self, host: str = "web", port: int = 8000) -> Keys:
         return {"x-http": {"host": f"{host}.{self.name}.test", "port": port}}
 
-    def release(self, number: int, top: Keys, **services: Keys) -> None:
+    def release(self, number: int, **services: Keys) -> None:
         """Returns once the node has asked a web server that started after these services, and depends on none."""
         variables = {"environment": {"RELEASE": str(number)}}
-        file = top | {"services": {name: keys | variables for name, keys in services.items()}}
+        file = {"services": {name: keys | variables for name, keys in services.items()}}
         self.deploy(file)
         witness = server(80, f"echo asked {number} >&2; {ANSWER}") | self.route("witness", 80) | variables
-        self.deploy(top | {"services": file["services"] | {"witness": witness}})
+        self.deploy({"services": file["services"] | {"witness": witness}})
         eventually(lambda: self.assertIn(f"asked {number}", self.logged("witness")))
 
-    def is_asked_after_its_app(self, number: int, top: Keys, **services: Keys) -> None:
-        self.release(number, top, **services)
+    def is_asked_after_its_app(self, number: int, **services: Keys) -> None:
+        self.release(number, **services)
         self.assertEqual(self.logged("web"), ["relayed with 0"] * (number - 1))
         self.swarmctl("exec", f"{self.name}_app.1", "touch", "/tmp/go")
         self.becomes(lambda: self.logged("web"), ["relayed with 0"] * number)
@@ -49,22 +48,13 @@ class Requests(LabCase):
 
 class UnaskedRequests(Requests):
     def test_collector_at_a_published_port_gets_only_its_clients_bytes(self) -> None:
-        self.release(1, {}, logs=server(5000, "echo connected >&2") | {"ports": [f"{self.port}:5000"]})
+        self.release(1, logs=server(8000, "echo connected >&2") | {"ports": [f"{self.port}:8000"]})
         self.assertEqual(self.logged("logs"), [])
 
     def test_proxy_at_a_route_is_asked_once_its_application_listens(self) -> None:
         setup = BOX | {"command": "true", "restart": "no"}
         app = APP | {"depends_on": {"setup": {"condition": "service_completed_successfully"}}}
-        self.is_asked_after_its_app(1, {}, web=proxy("app") | self.route(), app=app, setup=setup)
-
-    def test_edition_asks_another_protocol_once(self) -> None:
-        odd, mail = (
-            server(port, "echo connected >&2; echo 220 ready") | {"ports": [f"{self.port + offset}:{port}"]}
-            for port, offset in ((8000, 0), (2525, 1000))
-        )
-        for number in (1, 2):
-            self.release(number, EDITION, odd=odd, mail=mail)
-        self.assertEqual([self.logged("odd"), self.logged("mail")], [["connected"], []])
+        self.is_asked_after_its_app(1, web=proxy("app") | self.route(), app=app, setup=setup)
 
 
 @slow
@@ -77,23 +67,12 @@ class UnaskedRequestsOnTwoNodes(Requests):
     def test_chain_of_proxies_across_nodes(self) -> None:
         web, app = self.on_node("n2", proxy("gateway") | self.route()), self.on_node("n1", APP | {"expose": [9000]})
         for number in (1, 2):
-            self.is_asked_after_its_app(number, {}, web=web, gateway=proxy("app"), app=app)
-
-    def test_edition_at_a_port_whose_update_stops_first(self) -> None:
-        web = proxy("app") | {"ports": [f"{self.port}:8000"], "deploy": {"update_config": {"order": "stop-first"}}}
-        for number in (1, 2):
-            self.is_asked_after_its_app(number, EDITION, web=web, app=self.on_node("n1", APP))
+            self.is_asked_after_its_app(number, web=web, gateway=proxy("app"), app=app)
 
     def test_dependency_without_a_tcp_port_counts_only_if_it_is_healthy(self) -> None:
         worker = BOX | {"command": "sleep 1d"}
-        self.release(1, {}, web=proxy("app") | self.route(), app=worker)
+        self.release(1, web=proxy("app") | self.route(), app=worker)
         self.assertEqual(self.logged("web"), [])
         checked = worker | {"healthcheck": {"test": "true", "interval": "1s"}}
-        self.release(2, {}, web=proxy("app") | self.route(), app=checked)
+        self.release(2, web=proxy("app") | self.route(), app=checked)
         self.becomes(lambda: self.logged("web"), ["relayed with 1"])
-
-    def test_edition_asks_a_silent_server_once(self) -> None:
-        logs = server(5000, "echo connected >&2; cat >/dev/null; echo left >&2") | {"ports": [f"{self.port}:5000"]}
-        for number in (1, 2, 3):
-            self.release(number, EDITION, logs=logs)
-            self.becomes(lambda: self.logged("logs"), ["connected", "left"])

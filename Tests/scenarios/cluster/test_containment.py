@@ -127,6 +127,20 @@ class Containment(ContainmentCase):
         self.assertEqual(owners.text.split(), ["0:0", "0:0", "7:8"])
 
 
+class NodeOfUserData(ContainmentCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        # Tests/machines/package/first-boot.sh checks that the user data sets it.
+        cls.enterClassContext(mock.patch.dict(os.environ, SWARM_CLOSE_METADATA="1"))
+        super().setUpClass()
+
+    def test_metadata_is_closed_unless_a_service_opens_it(self) -> None:
+        closed = OPEN.replace(" metadata", "")
+        self.deploy({"services": {"web": WEB, "free": WEB | {"x-egress": "any"}}})
+        self.assertEqual((self.probe(), self.probe("free")), (closed, OPEN))
+        self.assertEqual(self.swarmctl("run", "--rm", IMAGE, "sh", "-c", PROBE).text, closed)
+
+
 @slow
 class ContainmentElsewhere(ContainmentCase):
     @classmethod
@@ -155,7 +169,7 @@ class ContainmentElsewhere(ContainmentCase):
         self.deploy(self.swarmctl("stack", "export", self.name).stdout)
         self.assertEqual(self.ids(), before)
 
-    def test_requested_protection_is_dropped_only_without_the_edition(self) -> None:
+    def test_requested_protection_is_not_dropped(self) -> None:
         wishes = {
             "runsc": {"runtime": "runsc"},
             "keep-id": {"userns_mode": "keep-id"},
@@ -163,17 +177,16 @@ class ContainmentElsewhere(ContainmentCase):
             "privileged": {"userns_mode": "auto", "privileged": True},
         }
         for word, keys in wishes.items():
-            refused = self.deploy({"services": {"web": WEB | keys}}, EDITION, must_succeed=False)
+            refused = self.deploy({"services": {"web": WEB | keys}}, must_succeed=False)
             self.assertEqual(refused.status, 1)
             self.assertIn(word, refused.stderr)
         self.assertNotIn(self.name, self.swarmctl("service", "ls").stdout)
-        self.deploy({"services": {f"web{number}": WEB | keys for number, keys in enumerate(wishes.values())}})
 
     def test_task_does_not_start_without_its_apparmor_profile(self) -> None:
-        file = {"services": {"web": WEB | {"security_opt": ["apparmor=no-such-profile"]}}}
+        web = WEB | {"security_opt": ["apparmor=no-such-profile"]}
         self.swarmctl("update", "--apparmor=false")
-        self.deploy(file)
-        refused = self.deploy(file, EDITION, must_succeed=False)
+        self.deploy({"services": {"free": web | {"labels": {"swarm.apparmor.required": "false"}}}})
+        refused = self.deploy({"services": {"web": web}}, must_succeed=False)
         self.assertNotEqual(refused.status, 0)
         self.assertIn("AppArmor", refused.output)
 

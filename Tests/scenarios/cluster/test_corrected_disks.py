@@ -24,7 +24,7 @@ class CorrectedDisks(LabCase):
         cls.bed.wait_for_nodes()
 
     def file(self, level: str) -> dict[str, Any]:
-        """The edition gives both a user namespace, and updates `web` with `start-first`."""
+        """The edition gives both a user namespace. `web` is updated with `start-first`."""
         both = {"image": IMAGE, "init": True, "environment": {"LEVEL": level}}
         both["deploy"] = {"update_config": {"monitor": "1s"}}
         web = both | {"command": "httpd -f -h /www", "ports": [f"{self.port}:80"], "depends_on": ["jobs"]}

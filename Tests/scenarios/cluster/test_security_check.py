@@ -70,7 +70,7 @@ class SecurityCheck(LabCase):
         self.swarmctl("user", "update", "ada", "--deploy-add=shop")
         self.apply_remedy("deployers of shop")
         port = {"target": 80, "published": 8082, "x-allow": ["203.0.113.0/24"]}
-        inner = {"image": IMAGE, "deploy": {"replicas": 0}, "networks": ["back"]}
+        inner = {"image": IMAGE, "deploy": {"replicas": 0}, "networks": ["back"], "x-swarm-defaults": False}
         stack = {"web": plain, "db": inner, "cache": inner, "door": inner | {"ports": [port]}}
         rest |= {"services": stack, "networks": {"back": {"internal": True}}}
         self.deploy(rest, stack="shop")

@@ -17,12 +17,12 @@ class TwoMachines(LabCase):
         self.swarmctl(*shlex.split(self.advice(name)[0]["Remedies"][0]["Command"])[1:])
         self.becomes(lambda: self.advice(name), [])
 
-    def crowd(self, **top: object) -> None:
+    def crowd(self, **keys: object) -> None:
         """Deploys two replicas while only one node takes tasks."""
         deploy = {"replicas": 2, "update_config": {"monitor": "100ms"}}
         web = {"image": IMAGE, "command": "sleep 1d", "init": True, "deploy": deploy}
         self.swarmctl("node", "update", "--availability=pause", "n2")
-        self.deploy({"services": {"web": web}, **top})
+        self.deploy({"services": {"web": web | keys}})
         self.assertEqual(self.advice(f"one-node/{self.name}_web"), [])
         self.swarmctl("node", "update", "--availability=active", "n2")
 
@@ -30,13 +30,13 @@ class TwoMachines(LabCase):
         return len({task["NodeID"] for task in self.tasks(f"{self.name}_web")})
 
     def test_replicas_on_one_node(self) -> None:
-        self.crowd()
+        self.crowd(**{"x-swarm-defaults": False})
         self.follow(f"one-node/{self.name}_web")
         self.becomes(self.node_count, 2)
 
     @slow
-    def test_replicas_spread_again_with_the_edition(self) -> None:
-        self.crowd(**{"x-swarm-edition": 2027})
+    def test_replicas_spread_again(self) -> None:
+        self.crowd()
         self.becomes(self.node_count, 2, seconds=300)
 
     def test_a_second_manager(self) -> None:

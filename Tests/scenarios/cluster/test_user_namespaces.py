@@ -132,7 +132,10 @@ class UserNamespaces(NamespaceCase):
         refused = self.deploy(self.file(userns_mode="required", privileged=True), must_succeed=False)
         self.assertEqual(refused.status, 1)
         self.assertRegex(refused.stderr, "(?s)nothing was deployed.*cannot have one: it is privileged")
-        self.assertIn(WITHOUT + "it is privileged", self.deploy(self.file(userns_mode="auto", privileged=True)).output)
+        keys = {"userns_mode": "auto", "privileged": True}
+        self.fails_with("cannot have one: it is privileged", self.deploy, self.file(**keys))
+        keys["x-swarm-defaults"] = False
+        self.assertIn(WITHOUT + "it is privileged", self.deploy(self.file(**keys)).output)
         self.assertEqual(self.root(self.app), 0)
         update = ("service", "update", f"{self.name}_app")
         self.assertNotIn(WITHOUT, self.swarmctl(*update, "-d", "--userns=preferred").output)
@@ -172,7 +175,7 @@ class UserNamespaces(NamespaceCase):
     def test_dockers_client_keeps_it(self) -> None:
         self.deploy(self.file(userns_mode="auto"), "--detach")
         self.assertIn("keeps its user namespace", self.deploy(self.file(userns_mode="auto"), client="docker").output)
-        self.assertEqual(self.mode(), "auto")
+        self.assertEqual(self.mode(), "required")
         self.deploy(self.file(labels={"swarm.userns": "host"}), client="docker")
         self.assertIsNone(self.mode())
 

@@ -42,9 +42,9 @@ class VisitorCase(StatusCase):
         options = ["-s", "-m", seconds, "-w", "%{stderr}%{http_code} ", "-H", f"Host: {self.name}.test"]
         self.assertEqual(self.on("n1", "curl", *options, *urls, must_succeed=False).stderr.split(), [expected] * times)
 
-    def job(self, command: str, top: dict[str, int] | None = None, **schedule: str) -> str:
+    def job(self, command: str, policy: dict[str, int] | None = None, **schedule: str) -> str:
         job = {"image": IMAGE, "command": ["sh", "-c", command], "stop_signal": "KILL", "x-schedule": schedule}
-        self.deploy({"services": {"job": job | {"deploy": {"restart_policy": {"delay": "0.1s"}}}}} | (top or {}))
+        self.deploy({"services": {"job": job | {"deploy": {"restart_policy": {"delay": "0.1s"} | (policy or {})}}}})
         return f"{self.name}_job"
 
     def set_timeout(self, remedy: dict[str, str], time: str) -> None:
@@ -97,8 +97,8 @@ class WhatVisitorsGet(VisitorCase):
         self.remedy(problem)
         self.expect()
 
-    def test_each_run_has_three_attempts_with_the_edition(self) -> None:
-        job = self.job("echo sent; exit 1", {"x-swarm-edition": 2027}, cron=NEVER)
+    def test_each_run_has_three_attempts(self) -> None:
+        job = self.job("echo sent; exit 1", cron=NEVER)
         beginnings = set()
         for attempts in (3, 6):
             self.assertEqual(self.swarmctl("service", "run", job, must_succeed=False).status, 2)
@@ -107,7 +107,7 @@ class WhatVisitorsGet(VisitorCase):
         self.assertEqual(len(beginnings), 1)
 
     def test_endless_retries_can_be_limited(self) -> None:
-        self.swarmctl("service", "run", "--detach", self.job("exit 1", cron=NEVER))
+        self.swarmctl("service", "run", "--detach", self.job("exit 1", {"max_attempts": 0}, cron=NEVER))
         self.remedy(self.expect("job-failed")[0])
         self.becomes(lambda: self.expect("job-failed")[0]["Remedies"][-1]["Purpose"], "Run it again")
 

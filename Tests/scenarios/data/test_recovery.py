@@ -10,7 +10,7 @@ from habits import DATA, DATABASE, HabitCase
 from harness import Result, eventually, slow
 
 HOOK = {"x-pre-deploy": "touch /data/schema"}
-EDITION = "--edition=2027"
+EMPTY = {"labels": {"swarm.stack.await-backups": "false"}}
 
 
 @unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
@@ -166,12 +166,12 @@ class SecondCluster(CopyCase):
         self.copy_has("copy schema")
 
     def test_label_lets_a_hook_start_empty(self) -> None:
-        result = self.deploy_copy(deploy={"labels": {"swarm.stack.await-backups": "false"}}, **HOOK)
+        result = self.deploy_copy(deploy=EMPTY, **HOOK)
         self.assertIn("it starts empty", result.output)
         self.copy_has("copy schema")
 
     def test_advice_after_an_empty_start_outlasts_the_next_backup(self) -> None:
-        warning = self.deploy_copy(deploy={"replicas": 2}).output
+        warning = self.deploy_copy(deploy={"replicas": 2} | EMPTY).output
         eventually(lambda: self.type("volume", "backup", self.data, node="n2"))
         self.type("service", "scale", f"{self.web}=0", node="n2")
         eventually(partial(self.follow, "restore", warning))
@@ -179,26 +179,27 @@ class SecondCluster(CopyCase):
         self.copy_has("copy v1")
 
     def test_replicas_wait(self) -> None:
-        self.follow("restore", self.deploy_copy(EDITION, deploy={"replicas": 2}).stderr)
+        self.follow("restore", self.deploy_copy(deploy={"replicas": 2}).stderr)
         self.copy_has("copy v1")
 
     def test_global_service_waits(self) -> None:
-        self.follow("restore", self.deploy_copy(EDITION, deploy={"mode": "global"}).stderr)
+        self.follow("restore", self.deploy_copy(deploy={"mode": "global"}).stderr)
         self.copy_has("copy v1")
 
     def test_service_without_backups_starts_empty(self) -> None:
-        self.deploy_copy("--detach", EDITION, deploy={"replicas": 2})
+        self.deploy_copy("--detach", deploy={"replicas": 2})
         self.saved = {"x-backup": "false"}
-        self.deploy_copy("--detach", EDITION, deploy={"replicas": 2})
+        self.deploy_copy("--detach", deploy={"replicas": 2})
         self.copy_has("copy")
 
 
 @slow
 class VolumeNamedAfterItsNode(RecoveryCase):
-    def test_new_cluster_warns_or_with_the_edition_waits(self) -> None:
+    def test_new_cluster_waits_or_without_defaults_warns(self) -> None:
         def stack(name: str, version: str) -> dict[str, Any]:
             volume = self.saved | {"name": name + "-{{.Node.Hostname}}"}
-            return {"services": {"web": self.service(version, node="", ports=[])}, "volumes": {"data": volume}}
+            web = self.service(version, node="", ports=[]) | {"x-swarm-defaults": name != "plain"}
+            return {"services": {"web": web}, "volumes": {"data": volume}}
 
         for name in ("plain", "dated"):
             self.deploy(stack(name, "v1"), stack=name)
@@ -208,7 +209,7 @@ class VolumeNamedAfterItsNode(RecoveryCase):
         self.type("init", "--advertise-addr", self.bed.address("n1"))
         self.add_repository("n1")
         self.assertRegex(self.deploy(stack("plain", "v2"), stack="plain").output, "has its backup .*: it starts empty")
-        printed = self.deploy(stack("dated", "v2"), EDITION, "--detach", stack="dated").output
+        printed = self.deploy(stack("dated", "v2"), "--detach", stack="dated").output
         self.assertIn("wait for `swarmctl volume restore dated-n1`", printed)
         eventually(lambda: self.assertIn("volume restore", self.type("service", "ps", "--no-trunc", "dated_web").text))
         self.type("volume", "restore", "dated-n1")
@@ -356,7 +357,7 @@ class DataOfEachNode(RecoveryCase):
         self.add_repository("n2")
         service["environment"] = {"V": "copy"}
         file = self.write("copy.yml", {"services": {"web": service}, "volumes": {"data": self.saved}})
-        self.type("stack", "deploy", "--detach", "--resolve-image=never", EDITION, "-c", file, self.name, node="n2")
+        self.type("stack", "deploy", "--detach", "--resolve-image=never", "-c", file, self.name, node="n2")
 
         def bring_back(node: str) -> None:
             eventually(lambda: self.assertIn(f"volume restore {node}/{self.data}`", self.advice(self.web)))

@@ -292,7 +292,7 @@ class AnonymousVolumes(DataCase, HostCase):
     @slow
     def test_a_renamed_service_names_the_former_one_that_still_writes(self) -> None:
         def file(key: str) -> dict[str, Any]:
-            return {"x-swarm-edition": 2027, "services": {key: service("/d", script=MARK)}}
+            return {"services": {key: service("/d", script=MARK)}}
 
         self.deploy(file("db"))
         mark = eventually(lambda: self.read("db.1", "/d/mark"))

@@ -205,6 +205,7 @@ class NoBridgeRules(MachineCase):
         said = self.deploy({"x-swarm-edition": 2027, "services": {"web": WEB | {"ports": [f"{self.port}:80"]}}}).output
         self.assertRegex(said, "without the edition's x-egress.*CONFIG_NF_TABLES_BRIDGE")
         self.becomes(self.page, "hello")
+        self.deploy({"services": {"db": IDLE}, "networks": {"default": {"internal": True}}}, stack="inner")
         stated = {"x-swarm-edition": 2027, "services": {"app": IDLE | {"x-egress": "no-metadata"}}}
         self.deploy(stated, "--detach", stack="stated")
         eventually(

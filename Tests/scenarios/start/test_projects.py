@@ -8,7 +8,6 @@ import threading
 from harness import IMAGE, LabCase, basic, slow
 from harness.forge import Repository
 
-EDITION = {"x-swarm-edition": 2027}
 SLEEPS = {"command": "sleep 999", "stop_signal": "KILL", "deploy": {"update_config": {"monitor": "1s"}}}
 MAIN = {"services": {"web": SLEEPS | {"image": IMAGE, "environment": {"MODE": "example"}}}}
 OVERRIDE = {"services": {"web": {"environment": {"MODE": "${MODE:-real}"}}}}
@@ -43,30 +42,42 @@ class Projects(LabCase):
     def test_files_are_read_or_named(self) -> None:
         self.write("compose.yml", MAIN)
         self.write("compose.override.yml", OVERRIDE)
-        plain = self.swarmctl("stack", "config", "--strict")
-        self.assertIn("example", plain.stdout)
-        self.assertIn("compose.override.yml is not read", plain.stderr)
-        self.assertIn("real", self.swarmctl("stack", "config", "--edition=2027").stdout)
-        self.assertIn("example", self.swarmctl("stack", "config", "--edition=2027", "-c", "compose.yml").stdout)
+        self.assertIn("real", self.swarmctl("stack", "config", "--strict").stdout)
+        self.assertIn("example", self.swarmctl("stack", "config", "-c", "compose.yml").stdout)
         self.write("docker-compose.yml", OVERRIDE)
         self.assertIn("docker-compose.yml: it is not read", self.swarmctl("stack", "config").stderr)
         self.write("live/a.yml", MAIN)
         self.write("live/b.yml", OVERRIDE)
         self.write(".env", "COMPOSE_FILE=live/a.yml:live/b.yml\nMODE=top\n")
-        self.assertIn("COMPOSE_FILE is not read", self.swarmctl("stack", "config").stderr)
-        self.write("live/a.yml", EDITION | MAIN)
         self.swarmctl("stack", "deploy", self.name)
         self.assertEqual(self.inside("web", "echo $MODE"), "top")
-        missing = self.swarmctl("stack", "config", "--edition=2027", COMPOSE_FILE="no.yml", must_succeed=False)
+        missing = self.swarmctl("stack", "config", COMPOSE_FILE="no.yml", must_succeed=False)
         self.assertIn("COMPOSE_FILE names no.yml", missing.stderr)
 
-    def test_commit_reads_its_override_file_with_the_edition(self) -> None:
+    def test_stack_keeps_its_choice_of_files_also_when_it_is_removed(self) -> None:
+        deploy = ("stack", "deploy", self.name)
+        self.write("compose.yml", MAIN)
+        self.write("compose.override.yml", OVERRIDE)
+        self.swarmctl(*deploy, "-c", "compose.yml")
+        self.swarmctl("stack", "rm", self.name)
+        self.assertIn("deploy once with: -c compose.yml -c compose.override.yml", self.swarmctl(*deploy).stderr)
+        self.assertEqual(self.inside("web", "echo $MODE"), "example")
+
+    def test_stack_without_kept_files_needs_their_names(self) -> None:
+        deploy = ("stack", "deploy", "--keep-files=false", self.name)
+        self.write("compose.yml", MAIN)
+        self.write("compose.override.yml", OVERRIDE)
+        self.swarmctl(*deploy)
+        self.assertEqual(self.inside("web", "echo $MODE"), "real")
+        self.fails_with("-c compose.yml -c compose.override.yml", self.swarmctl, *deploy)
+
+    def test_commit_reads_its_override_file_only_if_it_is_named(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         repository.commit({"compose.yml": json.dumps(MAIN), "compose.override.yml": json.dumps(OVERRIDE)})
         self.swarmctl("git", "follow", self.name, self.forge.url(self.name), "--interval=2s")
-        self.becomes(lambda: "override.yml is not read" in str(self.bed.get(f"/stacks/{self.name}/source")), True)
+        self.becomes(lambda: "usually for development" in str(self.bed.get(f"/stacks/{self.name}/source")), True)
         self.assertEqual(self.inside("web", "echo $MODE"), "example")
-        repository.commit({"compose.yml": json.dumps(EDITION | MAIN)})
+        repository.commit({".env": "COMPOSE_FILE=compose.yml:compose.override.yml"})
         self.becomes(lambda: self.inside("web", "echo $MODE"), "real")
 
     def test_commit_rebuilds_what_uses_a_changed_service(self) -> None:
@@ -166,6 +177,11 @@ class Projects(LabCase):
 
 
 class SetUpServices(LabCase):
+    def test_worker_of_a_file_for_swarm_starts_again(self) -> None:
+        worker = {"image": IMAGE, "command": "sh -c 'echo >>/out/runs; sleep 2'", "volumes": [f"{self.folder}:/out"]}
+        self.deploy({"services": {"worker": worker, "web": SLEEPS | {"image": IMAGE}}}, "--detach")
+        self.becomes(lambda: (self.folder / "runs").exists() and len((self.folder / "runs").read_text()) > 1, True)
+
     def test_set_up_runs_once_and_a_server_returns(self) -> None:
         def service(name: str, script: str) -> dict:
             command = ["sh", "-c", f"trap 'exit 0' TERM; echo >>/out/{name}; {script}"]
@@ -177,7 +193,8 @@ class SetUpServices(LabCase):
         def expect(count: int) -> None:
             self.becomes(lambda: (starts(), len(self.tasks(f"{self.name}_server"))), ([1, count], 1))
 
-        file = EDITION | {"services": {"seed": service("seed", ""), "server": service("server", "sleep 999 & wait")}}
+        file = {"services": {"seed": service("seed", ""), "server": service("server", "sleep 999 & wait")}}
+        file["services"]["db"] = SLEEPS | {"image": IMAGE, "restart": "always"}
         self.deploy(file)
         self.deploy(file)
         expect(1)

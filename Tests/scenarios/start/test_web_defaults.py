@@ -1,4 +1,4 @@
-"""The edition is never worse than its absence, and an exported stack keeps it."""
+"""The defaults of web services are never worse than Docker's, and an exported stack keeps them."""
 
 import re
 import subprocess
@@ -22,7 +22,7 @@ SERVER = "mkdir -p /s/cgi-bin; cd /s; cp /page cgi-bin/index.cgi; chmod +x cgi-b
 HINT = "stops first in an update"
 
 
-class EditionCase(LabCase):
+class SiteCase(LabCase):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
@@ -38,7 +38,7 @@ class EditionCase(LabCase):
         web = IDLE | {"command": ["sh", "-c", SERVER], "environment": {"STATUS": status}, "configs": ["page"]}
         web |= {"x-http": {"host": f"{self.name}.test", "port": 80}, "volumes": ["data:/data"]} | keys
         objects = {"configs": {"page": {"content": START_PAGE}}, "volumes": {"data": {}}}
-        return EDITION | {"services": {"web": web}} | objects
+        return {"services": {"web": web}} | objects
 
     def status(self, path: str = "/") -> int:
         return self.bed.request("n1", 80, path, Host=f"{self.name}.test").status
@@ -73,12 +73,12 @@ class EditionCase(LabCase):
         self.assertEqual(client.wait(), 2)
 
 
-class EditionDefaults(EditionCase):
+class WebDefaults(SiteCase):
     at_once, budget_seconds = 7, 80
 
     def test_replicas_keep_their_anonymous_volumes(self) -> None:
         web = IDLE | PAIR | {"image": KEEPER}
-        self.deploy({"services": {"web": web}})
+        self.deploy({"services": {"web": web | {"x-swarm-defaults": False}}})
         for slot in "12":
             self.swarmctl("exec", f"{self.web}.{slot}", "touch", f"/data/{slot}")
 
@@ -88,9 +88,9 @@ class EditionDefaults(EditionCase):
             self.assertFalse(former & self.ids())
             return [self.swarmctl("exec", f"{self.web}.{slot}", "ls", "/data").text for slot in "12"]
 
-        for top, keys in ((EDITION, {}), (EDITION, {"ports": [f"{self.port}:80"]}), ({}, {})):
+        for top, keys in ((EDITION, {}), ({}, {"ports": [f"{self.port}:80"]}), ({}, {"user": "0"})):
             self.assertEqual(rows(top, keys), ["1", "2"])
-        self.assertEqual(rows(EDITION, {"x-sticky": False}), ["", ""])
+        self.assertEqual(rows({}, {"x-sticky": False}), ["", ""])
 
     def test_first_upload_during_an_update_is_kept(self) -> None:
         self.deploy(self.site(image=KEEPER, volumes=[]))
@@ -138,7 +138,7 @@ class EditionDefaults(EditionCase):
         self.assertNotIn("is down", said + client.stdout.read())
 
     def test_export_keeps_the_edition_and_changes_nothing(self) -> None:
-        file = self.site(volumes=[], **PAIR)
+        file = EDITION | self.site(volumes=[], **PAIR)
         file["services"] |= {"free": IDLE | {"userns_mode": "host", "pids_limit": -1}, "scaled": IDLE}
         self.deploy(file)
         self.swarmctl("service", "scale", f"{self.name}_scaled=2")
@@ -172,7 +172,7 @@ class EditionDefaults(EditionCase):
 
 
 @slow
-class EditionOnTwoNodes(EditionCase):
+class WebDefaultsOnTwoNodes(SiteCase):
     workers, budget_seconds = 1, 300
 
     def test_only_replicas_without_volumes_spread(self) -> None:
@@ -184,7 +184,7 @@ class EditionOnTwoNodes(EditionCase):
         # Its turn comes after that of the others.
         services["free"] = IDLE | PAIR | {"x-rebalance": "130s", "volumes": ["other:/data:ro"]}
         self.swarmctl("node", "update", "--availability=pause", "n2")
-        self.deploy(EDITION | {"services": services, "volumes": {"data": {}, "other": {}}})
+        self.deploy({"services": services, "volumes": {"data": {}, "other": {}}})
         self.swarmctl("node", "update", "--availability=active", "n2")
         self.becomes(lambda: nodes("free"), 2, seconds=300)
         self.assertEqual((nodes("web"), nodes("reader")), (1, 1))
