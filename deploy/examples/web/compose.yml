@@ -1,5 +1,4 @@
 # Two services: a web server on a published port, and a client that finds it by name.
-x-swarm-edition: 2027
 services:
   web:
     image: web:${VERSION:-1}

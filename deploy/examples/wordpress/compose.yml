@@ -1,5 +1,4 @@
 # WordPress with MariaDB, a certificate from Let's Encrypt, and a backup every night. See README.md.
-x-swarm-edition: 2027
 services:
   wordpress:
     build: {context: ., target: wordpress}

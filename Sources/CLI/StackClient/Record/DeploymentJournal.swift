@@ -7,7 +7,7 @@ import SwarmClient
 struct DeploymentJournal {
     private let stack: String
     private let notes: DeploymentNotes
-    /// Whether a failure is rolled back. Some failures waive the rollback that the files' edition asks for.
+    /// Whether a failure is rolled back.
     var rollsBack: Bool
     /// The stack's revision before the first change; nil until it is saved.
     var returnPoint: UInt64? { didSet { notes.remember(returnPoint) } }
