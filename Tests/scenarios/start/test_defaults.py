@@ -50,6 +50,8 @@ class RefusedKeys(LabCase):
         self.becomes(is_contained, True)
         self.swarmctl("git", "follow", self.name, "--unset=edition")
         self.becomes(is_contained, False)
+        repository.commit({"compose.yml": json.dumps(MISSPELT)})
+        self.becomes(lambda: source()["State"], "failed")
 
 
 class DefaultsThroughAnUpgrade(ReleaseCase):

@@ -76,7 +76,7 @@ package struct KnownInputs: Hashable, Sendable {
     // MARK: Questions
 
     /// Nil after a deployment by 0.9.0.
-    func ignored(_ key: RefusedKey) -> Bool? { lists(Self.digest(key.path), in: .ignored) }
+    package func ignored(_ key: RefusedKey) -> Bool? { lists(Self.digest(key.path), in: .ignored) }
 
     /// Nil after a deployment by 0.9.0.
     package var hadOverride: Bool? { lists("", in: .ignored) == nil ? nil : entries.contains(Self.overrideEntry) }

@@ -136,7 +136,11 @@ struct CommitDeployment {
         if !files.isEmpty {
             report.UnsetVariables? += NamedVariables.entries(of: plan.namedVariables, bytes: KnownInputs.entryBytes)
         }
-        let isSame = revision == nil && report.Digest != nil && report.Digest == job.Baseline?.Digest
+        // A misspelt key changes no spec, and so no digest.
+        let known = KnownInputs(entries: job.Baseline?.UnsetVariables ?? [])
+        let isSame: Bool =
+            revision == nil && report.Digest != nil && report.Digest == job.Baseline?.Digest
+            && !plan.refusedKeys.contains { known.ignored($0) == false }
         let resolution: ImageResolution? = job.TakesNewestImages == true ? .always : nil
         var policy = DeploymentPolicy.commit(timeout: timeout, resolution: resolution, returningTo: revision)
         // The specs would show no change when an interrupted commit is repeated.
