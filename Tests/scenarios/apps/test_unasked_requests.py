@@ -18,7 +18,8 @@ def server(port: int, script: str) -> Keys:
 def proxy(target: str) -> Keys:
     """Logs for each request whether the application, at the end of all proxies, has accepted a connection."""
     relay = f"nc app 9000 </dev/null >/dev/null 2>&1; echo relayed with $$? >&2; {ANSWER}"
-    return server(8000, relay) | {"depends_on": [target]}
+    # With the defaults, visitors would wait for its first answer, so it would be asked at once.
+    return server(8000, relay) | {"depends_on": [target], "x-swarm-defaults": False}
 
 
 class Requests(LabCase):
