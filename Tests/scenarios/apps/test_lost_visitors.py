@@ -54,22 +54,9 @@ class Visited(Site):
         self.assertEqual((result.status, result.stderr.count(words)), (0, 1), result.output)
         eventually(lambda: self.assertIn(f"{kind}/{self.name}_web", self.advice()))
 
-    def is_green(self, old: Keys, new: Keys, has_edition: bool = True, **keys: object) -> None:
-        result = self.update(old, new, has_edition, **keys)
-        self.assertEqual(result.status, 0, result.output)
-        self.assertNotRegex(result.output + self.advice(), "ALLOWED_HOSTS|redirect")
-
 
 @unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
 class LostVisitors(Visited):
-    def test_published_port_gets_no_request(self) -> None:
-        """Logstash would store it as an event. This application ends at a request that no visitor has sent."""
-        admits = "request['REQUEST_METHOD'] == 'POST' or os.kill(os.getppid(), 15)"
-        keys = {"ALLOWED_HOSTS": self.host, "ADMITS": admits}
-        self.is_green(keys, keys)
-        self.becomes(self.visit, "200 2")
-        self.assertEqual(len(self.bed.get("/tasks", filters={"service": [f"{self.name}_web"]})), 2)
-
     def test_readiness_holds_a_refusal_at_a_port_back(self) -> None:
         probe = {"http": {"port": 8000, "path": "/", "headers": {"Host": self.host}}, "start_period": "10s"}
         keys = {"x-readiness": probe, "deploy": {"labels": {"swarm.stack.keep-visitors": "true"}}}

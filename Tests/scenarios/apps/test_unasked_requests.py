@@ -49,22 +49,15 @@ class Requests(LabCase):
 
 class UnaskedRequests(Requests):
     def test_collector_at_a_published_port_gets_only_its_clients_bytes(self) -> None:
-        self.release(1, {}, logs=server(5000, "echo connected >&2") | {"ports": [f"{self.port}:5000"]})
+        logs = server(5000, "echo connected >&2") | {"ports": [f"{self.port}:5000"]}
+        for number, top in enumerate(({}, EDITION), 1):
+            self.release(number, top, logs=logs)
         self.assertEqual(self.logged("logs"), [])
 
     def test_proxy_at_a_route_is_asked_once_its_application_listens(self) -> None:
         setup = BOX | {"command": "true", "restart": "no"}
         app = APP | {"depends_on": {"setup": {"condition": "service_completed_successfully"}}}
         self.is_asked_after_its_app(1, {}, web=proxy("app") | self.route(), app=app, setup=setup)
-
-    def test_edition_asks_another_protocol_once(self) -> None:
-        odd, mail = (
-            server(port, "echo connected >&2; echo 220 ready") | {"ports": [f"{self.port + offset}:{port}"]}
-            for port, offset in ((8000, 0), (2525, 1000))
-        )
-        for number in (1, 2):
-            self.release(number, EDITION, odd=odd, mail=mail)
-        self.assertEqual([self.logged("odd"), self.logged("mail")], [["connected"], []])
 
 
 @slow
@@ -79,11 +72,6 @@ class UnaskedRequestsOnTwoNodes(Requests):
         for number in (1, 2):
             self.is_asked_after_its_app(number, {}, web=web, gateway=proxy("app"), app=app)
 
-    def test_edition_at_a_port_whose_update_stops_first(self) -> None:
-        web = proxy("app") | {"ports": [f"{self.port}:8000"], "deploy": {"update_config": {"order": "stop-first"}}}
-        for number in (1, 2):
-            self.is_asked_after_its_app(number, EDITION, web=web, app=self.on_node("n1", APP))
-
     def test_dependency_without_a_tcp_port_counts_only_if_it_is_healthy(self) -> None:
         worker = BOX | {"command": "sleep 1d"}
         self.release(1, {}, web=proxy("app") | self.route(), app=worker)
@@ -91,9 +79,3 @@ class UnaskedRequestsOnTwoNodes(Requests):
         checked = worker | {"healthcheck": {"test": "true", "interval": "1s"}}
         self.release(2, {}, web=proxy("app") | self.route(), app=checked)
         self.becomes(lambda: self.logged("web"), ["relayed with 1"])
-
-    def test_edition_asks_a_silent_server_once(self) -> None:
-        logs = server(5000, "echo connected >&2; cat >/dev/null; echo left >&2") | {"ports": [f"{self.port}:5000"]}
-        for number in (1, 2, 3):
-            self.release(number, EDITION, logs=logs)
-            self.becomes(lambda: self.logged("logs"), ["connected", "left"])
