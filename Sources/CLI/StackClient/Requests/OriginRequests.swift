@@ -1,4 +1,5 @@
 import AccessSchema
+import ClusterModel
 package import Compose
 import DockerSchema
 package import SwarmClient
@@ -21,7 +22,10 @@ extension EngineClient {
         } catch let failure as CommandFailure where failure.isForbidden {
             return []
         } catch let failure as CommandFailure where failure.isUnknownRoute {
-            // For 0.9.0: its daemon lacks the route.
+            // For 0.9.0: its daemon lacks the route. Each deployment asks for it before any change, so the error stops
+            // one under an older daemon, which would silently drop settings such as `pre_start`.
+            let daemon: Docker.VersionInfo = try await get(["version"])
+            guard let version = EngineVersion(daemon.Version), version >= .lastRelease else { throw failure }
             return []
         }
         var stacks: [KnownStack] = []

@@ -82,9 +82,7 @@ extension EngineClient {
         -> AccessJSON.UserAnswer
     {
         guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
-        let answer: AccessJSON.UserAnswer = try await post(["users", name, verb], [], change)
-        if change.LinkForSeconds != nil, answer.LinkSecret == nil { throw lacks("links to choose a password") }
-        return answer
+        return try await post(["users", name, verb], [], change)
     }
 }
 
