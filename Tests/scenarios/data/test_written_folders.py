@@ -218,16 +218,19 @@ class ReplicasWithWrittenFolders(CheckoutCase):
         web = self.checkout("web", deploy={"replicas": 2})
         self.set("n3", "pause")
         self.begin_on_n2(web=web)
-        self.up(web=web, logs=self.checkout("logs", deploy={"replicas": 2}))
+        self.up(web=web, logs=self.checkout("logs", "true", deploy={"replicas": 2}))
         self.assertEqual(self.places("logs"), ["n1", "n2"])
-        self.set("n3", "active")
         self.kill("n2")
         self.addCleanup(self.start, "n2")
-        self.becomes(lambda: self.places("logs"), ["n1", "n3"])
+        self.becomes(lambda: self.places("logs"), ["n1", "n1"])
+        self.swarmctl("exec", f"{self.name}_logs.1", "sh", "-c", COUNT)
+        self.set("n3", "active")
         self.says("web", "n2, which is down")
         self.swarmctl("volume", "release", f"{self.name}_web", "n2")
         self.becomes(lambda: self.starts("web"), 2)
         self.assertIn(self.places("web"), (["n1"] * 2, ["n3"] * 2))
+        self.scale(3, "logs")
+        self.assertEqual(self.places("logs"), ["n1", "n1", "n3"])
 
 
 @slow

@@ -72,10 +72,14 @@ extension ClusterTables {
         let paths = service.spec.commonFolders
         if paths.isEmpty || isMutant("FOLDER_REPLICAS_SPLIT") { return .free }
         if service.isSpread { return .spread }
+        let used = fittingNodesOfReplicas(of: service)
+        // A write may be reported only after a drain or a lost node has brought the replicas together.
+        let mayWrite = service.spec.task.container.mounts.contains { !$0.readOnly && $0.dataPath != nil }
+        if mayWrite, used.count(where: \.isInService) > 1 { return .spread }
         let records = storedVolumes { $0.folder != nil && paths.contains($0.name) }
         let written = Set(records.filter { isWritten($0, for: service) }.map(\.name))
         if written.isEmpty { return .free }
-        return fittingNodesOfReplicas(of: service).count > 1 ? .spread : .folders(written.sorted())
+        return used.count > 1 ? .spread : .folders(written.sorted())
     }
 
     /// Whether the service has written to the folder, or another one that stays with it.
