@@ -166,31 +166,30 @@ class RollingUpgrade(UpgradeCase):
         (task,) = self.tasks(f"{name}_main")
         return int(task["Spec"]["ContainerSpec"]["Env"][0].removeprefix("STEP="))
 
-    def problems(self) -> dict[str, str]:
-        return {row["Kind"]: json.dumps(row) for row in self.bed.get("/swarm/problems", "n2")["Problems"]}
+    def problems(self) -> set[str]:
+        return {row["Kind"] for row in self.bed.get("/swarm/problems", "n2")["Problems"]}
 
     def check_mixed_cluster(self, older: list[str]) -> None:
         if older == ["n4", "n1", "n3"]:
             self.assertEqual(self.bed.await_leader(), "n1")
             self.commit = self.branch.commit({"compose.yml": json.dumps(stack(1))})
-            self.use_old_clients(step=1)
-            self.deploy_under_old_leader()
+            self.use_clients(step=1)
         elif older == ["n3"]:
             if self.bed.await_leader() == "n3":
                 self.kill("n3")
                 self.bed.await_leader(other_than="n3")
                 self.start("n3")
                 self.bed.wait_for_nodes()
-            self.use_old_clients(step=2)
-            self.deploy(stack(2), stack="today", node="n2")
-            self.assertEqual(self.step_of("today"), 2)
+            self.use_clients(step=2)
+            self.assertIn("upgrade-unfinished", self.problems())
             status = self.swarmctl("status", node="n2", must_succeed=False).stdout
             self.assertRegex(status, rf"waits for 1 of 4 nodes(?s:.*)n3 runs {self.version}")
 
-    def use_old_clients(self, step: int) -> None:
-        """A CI job deploys through the upgraded n2, and the dashboards of an old and a new manager change a service."""
+    def use_clients(self, step: int) -> None:
+        """Clients of both versions deploy through the upgraded n2, and dashboards of both change a service."""
         self.old_swarmctl(*DEPLOY, self.write("ci.yml", stack(step)), "ci", node="n2")
-        self.assertEqual(self.step_of("ci"), step)
+        self.deploy(stack(step), stack="today", node="n2")
+        self.assertEqual([self.step_of("ci"), self.step_of("today")], [step, step])
         for replicas, node in enumerate(("n2", "n3")):
             visitor = self.visitor(node)
             login = {"name": "admin", "password": PASSWORD}
@@ -199,10 +198,6 @@ class RollingUpgrade(UpgradeCase):
             scaled = visitor.ask("/services/counted/scale", {"replicas": replicas}, node=node)
             self.assertLess(scaled.status, 300, scaled.body)
             self.becomes(lambda: len(self.tasks("counted")), replicas)
-
-    def deploy_under_old_leader(self) -> None:
-        self.deploy(stack(1), stack="today", node="n2")
-        self.assertEqual(self.step_of("today"), 1)
 
     def responses(self) -> dict[str, Any]:
         return {path: self.bed.get(path) for path in API_PATHS.format(task=min(self.lasting_tasks())[0]).split()}
