@@ -56,6 +56,8 @@ struct HandoverChecker {
             return
         }
         let others = tables.tasks(in: TaskSlot(of: new)).filter { $0.id != new.id }
+        // A written folder can be copied only after its task has stopped.
+        if others.contains(where: { $0.desiredState <= .running && $0.status.cause == .folderUnavailable }) { return }
         guard
             others.contains(where: { other in
                 other.status.isServing
