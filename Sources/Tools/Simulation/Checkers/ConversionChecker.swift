@@ -75,7 +75,8 @@ struct ConversionChecker {
         }
         guard let new, live.contains(where: { $0.status.isFullyServing && $0.status.container?.listeningPorts == [80] })
         else { return }
-        if old.spec.task.isSimulatedDatabase {
+        // A version without the volume cannot harm its data.
+        if old.spec.task.isSimulatedDatabase, !new.task.writtenStores.isEmpty {
             throw .safety("the rollback of deployment \(rollback.id) downgrades the database \(name)")
         }
         // A task of the former version that was never replaced has no need to start.
