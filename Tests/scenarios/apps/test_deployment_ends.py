@@ -40,7 +40,7 @@ class StoppedDeployments(DeploymentCase):
         words = "stack", "deploy", "-c", self.write("compose.yml", {"services": {"web": service(1)}}), self.name
         refused = self.execute(self.lab.swarmctl, "-H", f"unix://{own}", *words, must_succeed=False)
         self.assertEqual((refused.status, self.versions()), (1, {}))
-        self.assertIn("nothing was deployed, because a proxy blocks the routes below /stacks", refused.output)
+        self.assertRegex(refused.output, r"a proxy at \S+ does not pass POST \S*/deployments: let it pass")
         self.assertNotIn(self.name, self.swarmctl("network", "ls").stdout)
 
     def test_retry_goes_on_with_the_hook_of_a_cancelled_deployment(self) -> None:

@@ -109,6 +109,8 @@ struct DeploymentVerdict {
         var failure: CommandFailure = cause
         failure.disconnection = nil
         guard !claimed.Changed.isEmpty else {
+            // Another deployment's rollback may have deleted its return point.
+            if let number = try? await engine.rememberStack(plan.name) { journal.returnPoint = number }
             recorder.noteRolledBack()
             recorder.releaseTurn()
             return .failed(await awaitFormerServices(after: failure, nil, &journal))

@@ -44,10 +44,8 @@ struct ObjectWriter {
                 try await engine.send("POST", ["networks", objects.networks[index].Id, "attachable"])
                 objects.networks[index].Attachable = true
                 reporter.say("Updating network \(spec.name): it is attachable now")
-            } catch let failure as CommandFailure
-                where [403, 404].contains(failure.httpStatus) || failure.isBlockedByProxy
-            {
-                // Managers before 0.9.0 lack the route, and a proxy may not pass it.
+            } catch let failure as CommandFailure where failure.isForbidden {
+                // The warning below names the difference.
             }
         }
         guard let difference = StackObjects.difference(objects.networks[index], spec, of: plan) else { return }

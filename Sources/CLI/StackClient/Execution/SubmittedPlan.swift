@@ -56,7 +56,6 @@ struct SubmittedPlan {
         } catch {
             mayRun = false
             guard let failure = error as? CommandFailure else { throw error }
-            if failure.isBlockedByProxy { throw failure.ofBlockedDeployment }
             mayRun = failure.isOutage && failure.disconnection != .beforeRequest
             throw mayRun ? failure.leftToLeader(of: stack) : failure
         }

@@ -245,15 +245,13 @@ package final class DeploymentRecorder: CommandRecord {
             return (state.draft.stack, report)
         }
         guard let sent = next else { return nil }
-        do {
-            let response = try await engine.answer(
-                "POST", ["stacks", sent.stack, "deployments"], headers: [("Content-Type", "application/json")],
-                body: .bytes(ByteBuffer(bytes: try DockerJSON.encode(sent.report))),
-                within: CommandLimits.reportSeconds)
-            let view = try await engine.decoded(response, as: DeploymentView.self)
-            note(view)
-            return view
-        } catch let failure as CommandFailure where failure.isBlockedByProxy { throw failure.ofBlockedDeployment }
+        let response = try await engine.answer(
+            "POST", ["stacks", sent.stack, "deployments"], headers: [("Content-Type", "application/json")],
+            body: .bytes(ByteBuffer(bytes: try DockerJSON.encode(sent.report))),
+            within: CommandLimits.reportSeconds)
+        let view = try await engine.decoded(response, as: DeploymentView.self)
+        note(view)
+        return view
     }
 
     func note(_ view: DeploymentView) {
@@ -381,14 +379,6 @@ extension CommandFailure {
         self =
             error as? CommandFailure ?? (error as? DeploymentEnded)?.failure ?? CommandFailure(ofConnection: error)
             ?? CommandFailure("\(error)")
-    }
-
-    var ofBlockedDeployment: CommandFailure {
-        var failure: CommandFailure = self
-        failure.message =
-            "nothing was deployed, because a proxy blocks the routes below /stacks, which a deployment needs: "
-            + "let them pass, or connect to the daemon as a user who may deploy only this stack"
-        return failure
     }
 
     package var deploymentCause: DeploymentCause {

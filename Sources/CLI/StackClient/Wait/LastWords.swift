@@ -31,8 +31,6 @@ extension EngineClient {
             let lines = try await lines(of: response, count + 1, isRaw: false)
             if lines.count > count { output.line("  … `swarmctl stack logs \(stack)` has the earlier lines") }
             for line in lines.suffix(count) { output.line("  " + line) }
-        } catch let failure as CommandFailure where failure.isBlockedByProxy {
-            // A proxy may pass no logs.
         } catch { output.warning("the log of x-pre-deploy cannot be read: \(error)") }
     }
 

@@ -54,7 +54,7 @@ extension ServiceFacts {
         }
     }
 
-    /// Older managers name no task. Those of the failed version are the newest outdated ones.
+    /// A status that an early release stored names no task. Those of the failed version are the newest outdated ones.
     private static func lastFailure(among outdated: [Docker.Task]) -> String? {
         let sorted = outdated.sorted { $0.CreatedAt < $1.CreatedAt }
         return sorted.last { task in
