@@ -56,7 +56,7 @@ class DefaultUpdates(Site):
         self.assertEqual((len(tasks), self.update_state(), self.visit()), (2, "updating", "200 1"))
         self.swarmctl("exec", f"{self.name}_db.1", "touch", "/data/migrated")
         eventually(lambda: self.assertEqual(self.update_state(), "completed"), seconds=180)
-        self.assertEqual(self.visit(), "200 2")
+        self.becomes(self.visit, "200 2")
         self.assertLess(set(self.task_ids("web")), set(tasks))
 
     @slow
