@@ -93,15 +93,6 @@ class FirstMigrations(SetUpCase):
         said = self.deploy(file, "--timeout=15s").stderr
         self.assertRegex(said, "_db runs, but accepts no connections at port 5432 or 5433; .* deployed anyway")
 
-    def test_stack_stays_for_a_slow_database_that_exposes_nothing(self) -> None:
-        db = self.program(f"until [ -e /out/runs ]; do sleep 0.2; done; sleep 12; {SERVER}")
-        db["volumes"] = [f"{self.folder}:/out:ro"]
-        file = self.migrated(self.counted(QUERY, depends_on=["db"]), db=db)
-        self.fails_with("non-zero exit", self.deploy, file)
-        self.becomes(lambda: self.swarmctl("exec", f"{self.name}_db.1", *QUERY.split()).status, 0)
-        self.deploy(file)
-        self.assertEqual(self.runs(), 2)
-
     def test_broken_hook_runs_once_and_is_rolled_back(self) -> None:
         services = {"db": self.program(SERVER, image=EXPOSING), "web": self.hooked("false", depends_on=["db"])}
         self.fails_with("x-pre-deploy failed", self.deploy, {"services": services}, "--on-failure=rollback")

@@ -185,8 +185,9 @@ class ContainmentElsewhere(ContainmentCase):
     def test_task_does_not_start_without_its_apparmor_profile(self) -> None:
         web = WEB | {"security_opt": ["apparmor=no-such-profile"]}
         self.swarmctl("update", "--apparmor=false")
-        self.deploy({"services": {"free": web | {"labels": {"swarm.apparmor.required": "false"}}}})
-        refused = self.deploy({"services": {"web": web}}, must_succeed=False)
+        free = web | {"labels": {"swarm.apparmor.required": "false"}}
+        self.deploy({"services": {"web": WEB, "free": free}})
+        refused = self.deploy({"services": {"web": web, "free": free}}, must_succeed=False)
         self.assertNotEqual(refused.status, 0)
         self.assertIn("AppArmor", refused.output)
 
@@ -209,7 +210,8 @@ class ContainmentElsewhere(ContainmentCase):
         self.enrol()
         self.release({"web": WEB})
         self.swarmctl("stack", "allow", self.name, *DEMANDS)
-        self.assertNotEqual(self.release({"web": CONTAINED | {"command": "false"}}, must_succeed=False).status, 0)
+        broken = {"web": CONTAINED | {"command": "false"}}
+        self.assertNotEqual(self.release(broken, "--on-failure=keep", must_succeed=False).status, 0)
         self.deployer("stack", "rollback", self.name)
         self.becomes(self.probe, OPEN)
 

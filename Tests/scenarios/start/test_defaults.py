@@ -72,7 +72,11 @@ class DefaultsThroughAnUpgrade(ReleaseCase):
 
     def state(self) -> list[object]:
         running = sorted(task["ID"] for task in self.bed.get("/tasks") if task["DesiredState"] == "running")
-        return [running, sorted((service["ID"], str(service["Spec"])) for service in self.bed.get("/services"))]
+        specs = {service["ID"]: service["Spec"] for service in self.bed.get("/services")}
+        for spec in specs.values():
+            # It follows the folder of the last deployment.
+            spec["Labels"].pop("swarm.stack.folder", None)
+        return [running, specs]
 
     def project(self, stack: str, file: Keys, folder: str = "") -> Path:
         self.write(f"{folder or stack}/compose.override.yml", OVERRIDE)
@@ -122,7 +126,7 @@ class DefaultsThroughAnUpgrade(ReleaseCase):
             self.swarmctl(*deploy, stack, cwd=self.project(stack, file))
             web, worker, inner, nightly = (self.spec(f"{stack}_{key}") for key in ("web", "worker", "inner", "nightly"))
             self.assertEqual(web["UpdateConfig"]["Order"], "start-first")
-            self.assertEqual(web["Labels"]["swarm.http.compress"], "true")
+            self.assertEqual(web["Labels"]["swarm.http-option.compress"], "true")
             self.assertIn("swarm.first-answer", web["TaskTemplate"]["ContainerSpec"]["Labels"])
             self.assertEqual(nightly["TaskTemplate"]["RestartPolicy"]["MaxAttempts"], 2)
             # These two could stop a service that works, so it keeps what it has.
