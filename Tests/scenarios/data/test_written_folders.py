@@ -271,8 +271,10 @@ class WrittenFoldersThroughAnUpgrade(CheckoutCase):
         def is_old(node: str) -> bool:
             return self.bed.get(f"/nodes/{node}")["Description"]["Engine"]["EngineVersion"] == "0.9.0"
 
-        services = {"before": self.checkout("before")} | {key: self.checkout(key, "true") for key in ("after", "never")}
+        services = {key: self.checkout(key, "true") for key in ("before", "after", "never")}
         self.begin_on_n2(**services)
+        # A write in the program's first milliseconds can have an earlier change time than the recorded start.
+        self.swarmctl("exec", f"{self.name}_before.1", "sh", "-c", COUNT)
         before = ids()
         for node in ("n2", "n1"):
             self.kill(node)
@@ -282,6 +284,8 @@ class WrittenFoldersThroughAnUpgrade(CheckoutCase):
             self.bed.wait_for_nodes()
         self.assertEqual(ids(), before)
         self.swarmctl("exec", f"{self.name}_after.1", "sh", "-c", COUNT)
+        # The managers store writes only once the format is raised, and n2 has reported again.
+        self.becomes(lambda: len(self.bed.get("/swarm/volumes/stops", nodes="n2")), 2)
         self.drain("n2")
         self.becomes(lambda: self.places("never"), ["n1"])
         for key in ("before", "after"):
