@@ -101,8 +101,9 @@ class RelayedDoor(RelayCase):
         services = {"portainer": "portainer", "grafana.prom": "grafana", "gitlab": "gitlab", "discourse": "app"}
         for host, service in services.items():
             self.await_body(f"served by {service}\n", f"http://{host}.test/")
-        self.await_body("served by unsee\n", "http://unsee.prom.test/", "-u", "ann:secret")
-        self.assertEqual(self.get("http://unsee.prom.test/").status, 401)
+        self.await_body("served by unsee\n", "https://unsee.prom.test/", "-ku", "ann:secret")
+        statuses = [self.get(f"{scheme}://unsee.prom.test/", "-k").status for scheme in ("http", "https")]
+        self.assertEqual(statuses, [308, 401])
 
     def test_a_canary_is_promoted_on_request_and_taken_back_for_its_errors(self) -> None:
         def versions(canary: str = "") -> dict[str, int]:
@@ -126,7 +127,8 @@ class RelayedDoor(RelayCase):
         self.swarmctl("service", "promote", "shop_web")
         self.becomes(lambda: versions("never"), {"2": 40})
 
-        self.deploy_shop(keys, version=5)
+        # The probe replaces the request for a first answer, which would keep all visitors from this version.
+        self.deploy_shop(keys | {"x-readiness": {"tcp": 8080}}, version=5)
         eventually(lambda: self.assertIn("taken back due to its errors", update_message()))
         self.becomes(lambda: versions("always"), {"2": 40})
 

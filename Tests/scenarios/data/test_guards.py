@@ -57,7 +57,8 @@ class Guards(GuardCase):
         cls.forge = cls.start_forge()
 
     def serve(self, is_routed: bool = False) -> dict:
-        web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "deploy": QUICK}
+        web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www"}
+        web["deploy"] = QUICK | {"update_config": QUICK["update_config"] | {"order": "stop-first"}}
         web |= {"x-http": {"host": f"{self.name}.test", "port": 80}} if is_routed else {"ports": [f"{self.port}:80"]}
         # The health check lets the task report its port together with its start.
         web["healthcheck"] = {"test": "test -z \"$$(pidof sleep)\" || exit 0; netstat -ltn | grep -E ':8[01] '"}
