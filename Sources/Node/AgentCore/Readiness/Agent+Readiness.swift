@@ -16,6 +16,11 @@ extension Agent {
         if open?.isEmpty == false { records[id]?.importFolders = [] }
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
         ports[id]?.onScan(open, local: local, now: now)
+        if ports[id]?.isUnrecorded == true, !record.task.spec.httpPorts.isEmpty,
+            case let traits = traits(of: record.task)
+        {
+            ports[id]?.repeatVisit(record, traits: traits)
+        }
         if ports[id]?.hasRequest == true, case let listen = dependenciesListen(record.task) {
             ports[id]?.awaitsDependency = !listen
         }

@@ -26,6 +26,8 @@ struct PortMonitor: Sendable {
     private(set) var hasPassed: Bool
     /// Whether it got clients without a first answer. It is asked further, since its successor must answer if it does.
     private var isLate: Bool = false
+    /// Whether the task has served before swarmd restarted, without a recorded answer to a visitor.
+    private(set) var isUnrecorded: Bool
     /// Set while the task has left its clients to others, because its sidecar has closed all entry ports.
     private var hasYielded = false
 
@@ -50,6 +52,7 @@ struct PortMonitor: Sendable {
             status.state == .running && !status.isUnready && !status.lacksPort
             && status.statedCause?.name != TaskCause.awaitingListener.rawValue
         if waited == .zero { local = [:] }
+        isUnrecorded = hasPassed && status.container?.admittedAddresses.isEmpty != false && status.findings.isEmpty
         if hasPassed { return }
         firstAnswer = FirstAnswerMonitor(record, isGuessed: traits?.isRequestGuessed == true, now: now)
         visitors = VisitorCheck(record, traits: traits)
@@ -61,6 +64,13 @@ struct PortMonitor: Sendable {
         self.local = local
         onLoopbackSince = mismatch(entry.subtracting(ports)).isOnLoopback ? onLoopbackSince ?? now : nil
         if firstEntryPortAt == nil, !entry.isDisjoint(with: ports) { firstEntryPortAt = now }
+    }
+
+    /// Asks a task again that was too slow at its start. Its answer decides how long its successor is held back.
+    mutating func repeatVisit(_ record: TaskRecord, traits: ServiceTraits) {
+        guard traits.routeRequest != nil else { return }
+        isUnrecorded = false
+        visitors = VisitorCheck(record, traits: traits)
     }
 
     /// The request for the task's first answer, if one is due.

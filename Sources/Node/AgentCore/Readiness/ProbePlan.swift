@@ -5,7 +5,7 @@ public import Primitives
 public enum ProbePlan: Sendable {
     /// Try these hosts until one is not refused. Nil sends the probe as it is.
     case readiness(hosts: [String?])
-    /// Ask as a visitor. After a refusal, ask the former version's task on this node too.
+    /// Ask as a visitor. After a refusal or a server error, ask the former version's task on this node too.
     case firstAnswer(predecessor: (task: TaskID, port: UInt16)?)
 }
 

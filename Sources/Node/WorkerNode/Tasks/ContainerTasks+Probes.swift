@@ -50,7 +50,8 @@ extension ContainerTasks {
                 return answer
             case (.http(var http), .firstAnswer(let predecessor)):
                 var answer = try await visit(task, in: container, http, within: limit)
-                guard answer.refusal != nil, let predecessor, let other = self.container(of: predecessor.task) else {
+                let isBad: Bool = answer.refusal != nil || answer.httpStatus ?? 0 >= 500
+                guard isBad, let predecessor, let other = self.container(of: predecessor.task) else {
                     return answer
                 }
                 http.port = predecessor.port

@@ -99,6 +99,23 @@ import Testing
         #expect(asked == replicas.isEmpty)
     }
 
+    @Test(arguments: [true, false]) mutating func aRestartedDaemonAsksOnlyATaskWithoutAnAnswer(hasAnswered: Bool) throws
+    {
+        tell(of: "app", [.listening])
+        run(.route)
+        _ = asks(at: 1)
+        _ = agent.onReadinessAnswer(id, hasAnswered ? nil : "500", now: start + .seconds(1), wallClock: .zero)
+        let record = try #require(agent[id])
+        agent = Agent()
+        let container = ContainerStatus(containerID: "c", pid: 7)
+        _ = agent.onRestored(record, .running(container), now: start + .seconds(200), wallClock: .zero)
+        let beforeAssignments = asks(at: 200)
+        tell(of: "app", [.listening])
+        tell(of: "web", [], needs: "app")
+        let afterwards = asks(at: 201)
+        #expect(!beforeAssignments && afterwards == !hasAnswered)
+    }
+
     @Test mutating func aRequestThatHoldsVisitorsBackIsSentAtOnce() {
         tell(of: "app", [.running])
         run(.firstAnswer, otherServes: true)
