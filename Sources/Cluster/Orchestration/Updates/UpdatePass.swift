@@ -414,6 +414,10 @@ struct UpdatePass {
             let reason = "tasks are stopped first, because they share their network with another service"
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }
+        if service.spec.hasRoutes, service.previousSpec?.port(ofDoor: tables.doorPorts) != nil {
+            let reason = "tasks are stopped first, because the front door needs their published port"
+            return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
+        }
         // A new task started alongside the old one would get an empty volume.
         let isUnnamed = service.spec.localVolumeTie == .firm && service.spec.task.container.hasUnnamedDatabase
         if tables.handsOnVolumes(service) || service.spec.stopsDatabaseFirst || isUnnamed {
