@@ -164,10 +164,13 @@ struct Diagnostics {
     }
 
     /// Warns about one of this project's `x-` keys that is misspelt or misplaced.
-    mutating func misspelt(_ field: Field, advice: String, cause: ComposeWarning.Cause = .setting) {
+    ///
+    /// - Parameter isOurs: false if it may be somebody else's key, which stops no deployment.
+    mutating func misspelt(_ field: Field, advice: String, cause: ComposeWarning.Cause = .setting, isOurs: Bool = true)
+    {
         let message = "\(field.path) is ignored" + advice
         warn(message, at: field.keyPlace, cause: cause)
-        refuse(field, message, at: field.keyPlace)
+        if isOurs { refuse(field, message, at: field.keyPlace) }
     }
 
     /// Notes a ``RefusedKey``. The caller warns of it, for the stacks that already run with it.

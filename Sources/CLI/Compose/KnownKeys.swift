@@ -35,6 +35,19 @@ enum KnownKeys {
         return equal.isEmpty ? near : equal
     }
 
+    /// Whether a key is the known one with one typing mistake at most. Another ending, as in `x-https`, makes another word.
+    static func isSlip(_ key: String, of known: String) -> Bool {
+        func letters(_ text: String) -> [Character] { Array(text.lowercased()).filter { $0.isLetter || $0.isNumber } }
+        let (word, meant) = (letters(key), letters(known))
+        if word.starts(with: meant) { return word == meant }
+        let common: Int = zip(word, meant).prefix { $0.0 == $0.1 }.count
+        let (typed, right) = (word.dropFirst(common), meant.dropFirst(common))
+        if typed.prefix(2).reversed().elementsEqual(right.prefix(2)), typed.dropFirst(2) == right.dropFirst(2) {
+            return true
+        }
+        return typed.dropFirst() == right || typed == right.dropFirst() || typed.dropFirst() == right.dropFirst()
+    }
+
     /// Keys by the names that the command line has for them.
     private static let optionNames = ["src": "source", "mount": "volumes", "mounts": "volumes", "publish": "ports"]
 
@@ -188,7 +201,9 @@ extension Diagnostics {
         let missing = KnownKeys.extensions.filter { service[$0] == nil }
         for field in fields {
             guard let near = KnownKeys.meanings(of: field.key, among: missing).first else { continue }
-            misspelt(field, advice: "; did you mean the service's key \(near)?", cause: .hint)
+            misspelt(
+                field, advice: "; did you mean the service's key \(near)?", cause: .hint,
+                isOurs: KnownKeys.isSlip(field.key, of: near))
         }
         if let field = service[Edition.key] { misspelt(field, advice: ": it belongs at the file's top", cause: .hint) }
     }
@@ -198,7 +213,8 @@ extension Diagnostics {
         let missing = KnownKeys.ofFile.filter { root[$0] == nil }
         for field in try root.members() where field.key.hasPrefix("x-") && field.element.text != nil {
             guard let near = KnownKeys.meanings(of: field.key, among: missing).first else { continue }
-            misspelt(field, advice: "; did you mean \(near)?", cause: .hint)
+            misspelt(
+                field, advice: "; did you mean \(near)?", cause: .hint, isOurs: KnownKeys.isSlip(field.key, of: near))
         }
     }
 

@@ -178,11 +178,13 @@ package struct StackObjects: Sendable {
         running.isPaused = false
         let (spec, isChange) = comparison.compare(plain, with: running, restarts: false)
         guard isChange else { return plain }
-        guard !spec.mode.isJob, let next = read(Docker.ServiceSpec(spec))?.task else { return wanted }
+        guard !spec.mode.isJob, let next = read(Docker.ServiceSpec(spec)), next.ports == running.spec.ports,
+            next.endpointMode == running.spec.endpointMode
+        else { return wanted }
         // Running tasks take new aliases, and stay on a node that a new placement allows.
-        var task: TaskSpec = running.spec.task.withAliases(of: next)
-        task.placement = next.placement
-        if task.makesSameTask(as: next) { wanted.spec.task = plain.spec.task }
+        var task: TaskSpec = running.spec.task.withAliases(of: next.task)
+        task.placement = next.task.placement
+        if task.makesSameTask(as: next.task) { wanted.spec.task = plain.spec.task }
         return wanted
     }
 

@@ -144,7 +144,7 @@ class WebDefaults(SiteCase):
         self.swarmctl("service", "scale", f"{self.name}_scaled=2")
         exported = self.swarmctl("stack", "export", self.name)
         self.assertRegex(exported.stdout, r"^x-swarm-edition: \W?2027")
-        self.assertEqual(exported.stdout.count("x-swarm-defaults"), 2)
+        self.assertEqual(exported.stdout.count("x-swarm-defaults"), 1)
         self.assertNotIn("deploying the file changes", exported.stderr)
         self.assertEqual(self.deploy(exported.stdout, "--strict").stdout.count("Unchanged"), 3)
         self.assertEqual(self.swarmctl("stack", "export", self.name).stdout, exported.stdout)

@@ -128,7 +128,7 @@ extension Diagnostics {
                     "\(field.path) would leave the volume unprotected: write \(near), or rename the key if it is your own",
                     at: field.keyPlace)
             }
-            misspelt(field, advice: "; did you mean \(near)?")
+            misspelt(field, advice: "; did you mean \(near)?", isOurs: KnownKeys.isSlip(field.key, of: near))
         }
     }
 
@@ -136,7 +136,9 @@ extension Diagnostics {
     mutating func misplacedPolicies(in place: Field) {
         for field in VolumePolicy.keys.compactMap(place.written)
         where field.key != "x-backup" || !(place.declinesBackups || place.asksForBackups) {
-            misspelt(field, advice: ": it belongs to a volume in the top-level section volumes")
+            misspelt(
+                field, advice: ": it belongs to a volume in the top-level section volumes",
+                isOurs: VolumePolicy.fits(field, field.key))
         }
     }
 }

@@ -43,7 +43,7 @@ extension StackReader {
         }
     }
 
-    /// Unlike ``Diagnostics/misspelt(_:advice:cause:)``, it does not stop a deployment: another tool may read the key.
+    /// Unlike ``Diagnostics/misspelt(_:advice:cause:isOurs:)``, it does not stop a deployment: another tool may read the key.
     private mutating func warnMisplaced(_ field: Field, _ text: String) {
         diagnostics.warn("\(field.path) \(text)", at: field.keyPlace, cause: .hint)
     }

@@ -7,8 +7,12 @@ extension ServiceReader {
         if let platform = service["platform"], !platform.isNullOrEmpty { try readPlatform(platform) }
         if let affinity = service["x-affinity"] { try readAffinity(affinity) }
         if let pause = service["x-rebalance"], !pause.element.isNull {
-            _ = try pause.duration()
-            spec.labels[Rebalance.label] = try pause.text()
+            if Scalars.bool(try pause.text()) == false {
+                spec.labels[OwnLabel.statedRebalance.name] = "true"
+            } else {
+                _ = try pause.duration()
+                spec.labels[Rebalance.label] = try pause.text()
+            }
         }
         if let sticky = service["x-sticky"], !sticky.element.isNull {
             spec.labels[SlotHomes.label] = try sticky.bool() ? "true" : "false"

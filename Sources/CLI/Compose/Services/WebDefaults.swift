@@ -87,7 +87,8 @@ enum WebDefaults {
     /// A rebalance moves as many tasks at once as an update does.
     private static func spread(_ spec: inout ServiceSpec, _ written: Field) {
         guard case .replicated(2...) = spec.mode, spec.update.parallelism == 1, written.written("x-rebalance") == nil,
-            spec.labels[Rebalance.label] == nil, spec.labels[SlotHomes.label] == nil
+            spec.labels[Rebalance.label] == nil, spec.labels[SlotHomes.label] == nil,
+            spec.labels[OwnLabel.statedRebalance.name] != "true"
         else { return }
         spec.labels[Rebalance.label] = ServiceSpec.defaultRebalance
     }

@@ -34,18 +34,35 @@ public struct StackWriter {
                 return []
             }
         }
-        var specs = services
-        for (key, spec) in services {
-            specs[key]?.labels[OwnLabel.undoesCrashes.name] = nil
-            // As a stated label, it would untie the service from a volume that an edit adds.
-            if spec.hasDefaultRebalance { specs[key]?.labels[Rebalance.label] = nil }
-        }
-        // The reader must not fill in a setting that a service has declined, or lacks since a change by hand.
+        var specs = services.mapValues(withoutDefaults)
+        // The reader must not fill in a setting that a service has declined, or that would change it without an edit.
         let plain: [ServicePlan] = read(text(services, exempt: Set(services.keys)))
-        let same = zip(plain, read(text(specs, exempt: []))).filter { $0.0.spec == $0.1.spec }.map { $0.0.key }
+        var same: [String] = []
+        for (running, filled) in zip(plain, read(text(specs, exempt: []))) {
+            let (old, new) = (running.spec, filled.spec)
+            // A service that has had the defaults stops first because its files say so.
+            let hadDefaults: Bool = edition != nil || old.labels[OwnLabel.undoesCrashes.name] != nil
+            if hadDefaults, old.update.order != new.update.order || old.rollback.order != new.rollback.order {
+                continue
+            }
+            if filled.defaults?.withheld(from: new, for: old) == old { same.append(running.key) }
+        }
         let exempt = Set(services.keys).subtracting(same)
         for key in exempt { specs[key] = services[key] }
         return (text(specs, exempt: exempt), fault)
+    }
+
+    /// Removes the defaults that, once stated, would outlast an edit that ends them, such as a new volume.
+    private static func withoutDefaults(_ running: ServiceSpec) -> ServiceSpec {
+        var spec: ServiceSpec = running
+        spec.labels[OwnLabel.undoesCrashes.name] = nil
+        if spec.hasDefaultRebalance { spec.labels[Rebalance.label] = nil }
+        if spec.update.order == .startFirst, spec.labels[UpdateOrder.fallbackLabel] != nil {
+            spec.labels[UpdateOrder.fallbackLabel] = nil
+            spec.update.order = .stopFirst
+            spec.rollback.order = .stopFirst
+        }
+        return spec
     }
 
     private static func write(

@@ -13,6 +13,10 @@ import Testing
         (webFile("deploy: {update_config: {oder: start-first}}"), "did you mean order?"),
         (webFile("ports: [{target: 80, publised: 80}]"), "did you mean published?"),
         (webFile("x-htpp: shop.test"), "the service's key x-http?"),
+        (webFile("x-egres: none"), "the service's key x-egress?"),
+        (webFile("x-shcedule: '@daily'"), "the service's key x-schedule?"),
+        (webFile("x-predeploy: migrate"), "the service's key x-pre-deploy?"),
+        (webFile("") + "volumes: {data: {x-bakup: {before: dump}}}", "did you mean x-backup?"),
         (webFile("x-standby: 30s"), "it belongs to a volume"),
         (webFile("traefik.enable: true"), "begin it with x-"),
         (webFile("colour: blue"), "begin it with x-"),
@@ -30,6 +34,21 @@ import Testing
     @Test(arguments: misspelt) func aMisspeltKeyIsRefused(text: String, advice: String) throws {
         #expect(try !warnings(text).isEmpty)
         #expect(try refusals(text).contains(advice))
+    }
+
+    @Test(arguments: [
+        webFile("x-ingress: shop.test"), webFile("x-https: true"), webFile("x-scheduler: cron"),
+        webFile("x-backup: daily"), webFile("") + "volumes: {data: {x-backups: daily}}",
+    ])
+    func aSimilarKeyOfOthersIsOnlyAWarning(text: String) throws {
+        #expect(try !warnings(text).isEmpty)
+        #expect(try refusals(text).isEmpty)
+    }
+
+    @Test func rebalancingCanBeDeclinedAlone() throws {
+        #expect(try web("deploy: {replicas: 2}").spec.hasDefaultRebalance)
+        let labels = try web("deploy: {replicas: 2}\nx-rebalance: false").spec.labels
+        #expect(labels[Rebalance.label] == nil && labels[SlotHomes.label] == nil)
     }
 
     /// A service's keys, whether it starts first, and its first request.

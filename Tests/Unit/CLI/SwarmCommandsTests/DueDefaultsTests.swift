@@ -61,6 +61,41 @@ import Testing
         #expect((spec.task.container.egress != nil) == isClosed)
     }
 
+    @Test func aFirstPortAloneClosesInternalNetworks() throws {
+        let old = try service("networks: [a]" + Self.without)
+        let spec = try #require(try written(service("networks: [a], ports: ['80:80']"), over: old))
+        #expect(spec.task.container.egress == EgressRule(.nothing))
+    }
+
+    /// The service in the export of a running one, after an edit that adds a key.
+    private func exported(_ running: ServicePlan, adding key: String = "") throws -> ServicePlan {
+        let (text, fault) = StackWriter.text(of: "app", services: ["web": running.spec], networks: [])
+        try #require(fault == nil && text.contains("\n    image:"))
+        let edited: String = text.replacing("\n    image:", with: "\n    \(key)\n    image:")
+        let file = ComposeFile(name: "compose.yml", bytes: Array(edited.utf8))
+        return try ComposeLoader.load(standalone: file, stack: "app").services[0]
+    }
+
+    @Test func anExportGetsMissingDefaultsWithItsFirstEdit() throws {
+        let old = try service("ports: ['80:80']" + Self.without)
+        #expect(try written(exported(old), over: old) == nil)
+        #expect(try written(exported(old, adding: "user: a"), over: old)?.update.order == .startFirst)
+    }
+
+    @Test func anExportDoesNotStateTheDefaultOrder() throws {
+        let old = try service("ports: ['80:80']")
+        #expect(try written(exported(old), over: old) == nil)
+        let spec = try exported(old, adding: "volumes: ['/srv/db:/db']").spec
+        #expect(spec.update.order == .stopFirst && spec.rollback.order == .stopFirst)
+    }
+
+    @Test func anExportKeepsWhatWasDeclined() throws {
+        let stopping = try service("ports: ['80:80'], deploy: {update_config: {order: stop-first}}")
+        #expect(try exported(stopping).spec.update.order == .stopFirst)
+        let staying = try service("x-rebalance: false, deploy: {replicas: 2}")
+        #expect(try exported(staying).spec.labels[Rebalance.label] == nil)
+    }
+
     @Test func aRunningServiceKeepsWhatAnExitWithZeroMeans() throws {
         let server = "zoo: {image: a, restart: always}"
         let worker = try written(service("user: b", others: server), over: service("user: a"))
