@@ -45,6 +45,7 @@ struct DeploymentVerdict {
     /// - Parameter failure: that of services which the deployment has not changed.
     /// - Throws: ``CommandFailure`` if the deployment has failed after all.
     func keep(despite failure: CommandFailure? = nil) async throws {
+        recorder.mark(.watch, "", .done)
         if let failure { recorder.note(failure) }
         let known: DeploymentReport = recorder.draftReport
         let view: DeploymentView

@@ -74,8 +74,7 @@ struct RolloutPlanner {
     private func unprovenServices(countsDetached: Bool) async throws -> [String] {
         let records = try await engine.get(["stacks", plan.name, "deployments"], as: [DeploymentView].self)
         let failed = records.filter { $0.ID != reporter.recorder.id }.prefix { record in
-            let isAccepted =
-                !countsDetached && record.client == .detached && record.cause != .cancelled && !record.RolledBack
+            let isAccepted: Bool = !countsDetached && record.isAcceptedUnwatched
             return !isAccepted && (!record.isFinished || record.cause != nil)
         }
         // The record of the first failure may have expired.
@@ -119,5 +118,14 @@ struct RolloutPlanner {
         for volume in list.sortedVolumes where volume.Services.contains(spec.name) {
             for problem in volume.Problems { engine.output.warning("volume \(volume.Name): \(problem)") }
         }
+    }
+}
+
+extension DeploymentView {
+    /// Whether its client has left without a verdict, as with `--detach`, and nobody has cancelled or undone it. A
+    /// client with a verdict detaches too, but its watch is done, or it has begun a rollback.
+    var isAcceptedUnwatched: Bool {
+        let isJudged: Bool = Steps.contains { $0.Kind == "rollback" || $0.Kind == "watch" && $0.State == "done" }
+        return client == .detached && !isJudged && cause != .cancelled && !RolledBack
     }
 }

@@ -107,9 +107,11 @@ import Testing
             let folder = try ComposeFolder()
             await engine.cluster.failTasks(with: "no such image", of: "db:1")
             #expect(try await folder.stack("deploy", Self.file, "-d", on: engine).status == 0)
+            #expect(try await status(engine).isAcceptedUnwatched)
             let second = Self.file.replacing("web:1", with: "web:2")
             let failed = try await folder.stack("deploy", second, "--on-failure=rollback", "--timeout=2s", on: engine)
             #expect(failed.status == 3 && failed.stderr.contains("app_db did not work before it either"), "\(failed)")
+            #expect(try await !status(engine).isAcceptedUnwatched)
             #expect(try await images(engine) == ["db:1", "web:2"])
         }
     }
