@@ -49,7 +49,15 @@ struct DeploymentVerdict {
         if let failure { recorder.note(failure) }
         let known: DeploymentReport = recorder.draftReport
         let view: DeploymentView
-        do { view = try await leader.follow(try await recorder.handOver()) } catch {
+        do {
+            view = try await leader.follow(try await recorder.handOver())
+        } catch is LeaderEnding.RecordRemoved where plan.services.isEmpty {
+            // The leader deletes the record of a stack without services as soon as it has succeeded.
+            for step in known.Steps ?? [] where step.Kind == "removal" && step.State != "done" {
+                reporter.say("Removing service \(step.Subject)")
+            }
+            return
+        } catch {
             return engine.output.warning("the deployment's outcome is not known yet: \(error)")
         }
         if let cause = view.cause, cause != failure?.deploymentCause || view.RolledBack {
@@ -116,11 +124,11 @@ struct DeploymentVerdict {
             recorder.releaseTurn()
             return .failed(await awaitFormerServices(after: failure, nil, &journal))
         }
-        reporter.notes.leaveToLeader()
         let first: DeploymentView
         do { first = try await recorder.handOver() } catch {
             return .rollbackDue(failure.adding("The leader rolls it back, but has not confirmed that: \(error)"))
         }
+        reporter.notes.leaveToLeader()
         return .failed(await followRollback(first, after: failure, &journal))
     }
 

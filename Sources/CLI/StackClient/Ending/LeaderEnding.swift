@@ -4,6 +4,10 @@ import SwarmClient
 
 /// Follows the leader's ending of a deployment. A rollback that concerns data may outlast this command.
 struct LeaderEnding {
+    struct RecordRemoved: Error, CustomStringConvertible {
+        var description: String { "its record was removed" }
+    }
+
     /// Most endings take a few transactions, so the interval between polls begins small.
     private static let firstPollInterval: Duration = .milliseconds(20)
     /// The longest wait for services that are still starting.
@@ -26,7 +30,7 @@ struct LeaderEnding {
             try await Task.sleep(for: min(pause, .milliseconds(CommandLimits.queuePollMilliseconds)))
             let view = try await DeploymentView.outlastingElection {
                 guard let next = try await engine.deployments(ofStack: stack, id: first.ID).first else {
-                    throw CommandFailure("its record was removed")
+                    throw RecordRemoved()
                 }
                 return next
             }

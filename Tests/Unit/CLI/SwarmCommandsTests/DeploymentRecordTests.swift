@@ -142,6 +142,18 @@ import Testing
         }
     }
 
+    @Test func `Pruning the last services is a plain success`() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            #expect(try await folder.stack("deploy", Self.file, on: engine).status == 0)
+            let pruned = try await folder.stack(
+                "deploy", "services: {}", "--prune", "--on-failure=rollback", on: engine)
+            #expect(pruned.status == 0 && !pruned.stderr.contains("not known yet"), "\(pruned)")
+            #expect(pruned.stdout.contains("Removing service app_db"), "\(pruned)")
+            #expect(try await images(engine).isEmpty)
+        }
+    }
+
     @Test func `A rollback keeps the scaling of another service`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
