@@ -66,7 +66,7 @@ struct EditedBinds {
                         engine.answer("GET", ["containers", question.task, "binds"]), as: [Docker.ChangedBind].self)
                 }
             } catch let failure as CommandFailure
-                where failure.isBlockedByProxy || finalStatuses.contains(failure.httpStatus)
+                where !failure.isBlockedByProxy && finalStatuses.contains(failure.httpStatus)
             {
                 continue
             } catch {

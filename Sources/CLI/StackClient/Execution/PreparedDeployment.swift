@@ -38,13 +38,9 @@ struct FormerState {
 
     init(of plan: StackPlan, _ policy: DeploymentPolicy, _ objects: StackObjects, _ engine: EngineClient) async throws {
         if objects.services(of: plan.name).isEmpty { return }
-        do {
-            let look = try await StackSnapshot(at: plan.name, engine)
-            facts = look.facts(look.requested)
-            if policy.deploysEditedFiles { edits = await EditedBinds(of: plan, look, engine) }
-        } catch let failure as CommandFailure where failure.isBlockedByProxy {
-            // A preview works through a proxy that passes no tasks.
-        }
+        let look = try await StackSnapshot(at: plan.name, engine)
+        facts = look.facts(look.requested)
+        if policy.deploysEditedFiles { edits = await EditedBinds(of: plan, look, engine) }
         if plan.rollsBack { failing = failures }
     }
 }
