@@ -135,7 +135,7 @@ check_version_step() (
 swarmd $1 was not installed: it works only with nodes of $last_release or later, and${behind#,}. Choose one way:
   - Upgrade all nodes to $last_release first. Containers keep running. \`swarmctl node rm\` removes a node that is gone.
   - Make a backup, and run \`systemctl stop swarm-containers\` on all nodes. Then install $1, which starts the node:
-    first on the nodes with data, then on the others.
+    first on the nodes with data, then on the others. For a node of 0.1.0, see the changelog of 0.2.0.
 END
     if [ -z "$info" ] || [ "${info#* }" = locked ]; then
         echo "If this is the only node, start or unlock swarmd, so that it can say so, and install again." >&2

@@ -71,7 +71,8 @@ package enum UpgradePlan {
               - Run this command with the package of \(floor) first. Containers keep running. `swarmctl node rm` removes a \
             node that is gone.
               - Make a backup, and run `systemctl stop swarm-containers` on all nodes. Then install \(version) by hand, which \
-            starts the node: first on the nodes with data, then on the others.
+            starts the node: first on the nodes with data, then on the others. For a node of 0.1.0, see the \
+            changelog of 0.2.0.
             """
     }
 

@@ -107,6 +107,7 @@ struct MachineTests {
         #expect(obstacle.contains("or later, and a runs 0.4.0. Nothing was changed"))
         #expect(obstacle.contains("the package of \(last) first"))
         #expect(obstacle.contains("systemctl stop swarm-containers"))
+        #expect(obstacle.contains("For a node of 0.1.0, see the changelog of 0.2.0."))
         #expect(UpgradePlan.obstacle(toRolling: last, among: [recent, lost]) == nil)
         #expect(UpgradePlan.obstacle(toRolling: next, among: [manager("a")]) == nil)
         let upgraded = UpgradeNode(id: "u", name: "u", version: next)
