@@ -107,9 +107,11 @@ import Testing
             let folder = try ComposeFolder()
             await engine.cluster.failTasks(with: "no such image", of: "db:1")
             #expect(try await folder.stack("deploy", Self.file, "-d", on: engine).status == 0)
+            #expect(try await status(engine).isAcceptedUnwatched)
             let second = Self.file.replacing("web:1", with: "web:2")
             let failed = try await folder.stack("deploy", second, "--on-failure=rollback", "--timeout=2s", on: engine)
             #expect(failed.status == 3 && failed.stderr.contains("app_db did not work before it either"), "\(failed)")
+            #expect(try await !status(engine).isAcceptedUnwatched)
             #expect(try await images(engine) == ["db:1", "web:2"])
         }
     }
@@ -137,6 +139,18 @@ import Testing
             let lines = pruned.stdout.split(separator: "\n").filter { $0.hasPrefix("Removing") }
             #expect(lines == ["Removing service app_db", "Removing network app_old"], "\(pruned)")
             #expect(try await images(engine) == ["web:1"])
+        }
+    }
+
+    @Test func `Pruning the last services is a plain success`() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            #expect(try await folder.stack("deploy", Self.file, on: engine).status == 0)
+            let pruned = try await folder.stack(
+                "deploy", "services: {}", "--prune", "--on-failure=rollback", on: engine)
+            #expect(pruned.status == 0 && !pruned.stderr.contains("not known yet"), "\(pruned)")
+            #expect(pruned.stdout.contains("Removing service app_db"), "\(pruned)")
+            #expect(try await images(engine).isEmpty)
         }
     }
 
