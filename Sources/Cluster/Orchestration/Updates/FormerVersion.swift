@@ -36,7 +36,10 @@ struct FormerVersion {
         let crashes = former.filter { service.hasEndedBadly($0) && $0.status.cause?.isMachineLoss != true }
         let began: Timestamp = service.update?.startedAt ?? .zero
         return former.contains { task in
-            [.running, .shutdown].contains(task.status.state) && !task.status.lacksPort
+            // The previous spec may be that of a superseded update, whose tasks were only prepared or never placed.
+            let hasStarted: Bool = task.desiredState != .remove && [.running, .shutdown].contains(task.status.state)
+            let isPlaceable: Bool = task.nodeID.flatMap { tables.nodes[$0] }?.satisfies(previous.placement) == true
+            return hasStarted && isPlaceable && !task.status.lacksPort
                 && !crashes.contains { $0.slotKey == task.slotKey && $0.status.timestamp + Self.steadyTime > began }
         }
     }

@@ -84,6 +84,20 @@ import Testing
         #expect(try world.stored(web).update?.state == .paused)
     }
 
+    @Test func aServiceDoesNotGoBackToAnUpdateThatFoundNoNode() throws {
+        var (world, web) = try running(replicas: 1, change: undoCrashes)
+        let nowhere = Constraint(key: .hostname, .equal("nowhere"))
+        try world.update(web) { $0.task.placement.constraints = [nowhere] }
+        for _ in 0..<3 { try step(&world) }
+        try world.update(web) {
+            $0.task.placement.constraints = []
+            $0.task.container.image = "v2"
+        }
+        for _ in 0..<15 { try step(&world, failing: "v2") }
+        #expect(try world.stored(web).update?.state == .paused)
+        #expect(serving(world, web) == ["v1"])
+    }
+
     /// The first replica runs the new image, and may have migrated the database, when the second one crashes.
     @Test(arguments: [true, false], [true, false])
     func aNewImageThatRunsBesideADatabaseIsNotUndone(hasDatabase: Bool, crashesToo: Bool) throws {
