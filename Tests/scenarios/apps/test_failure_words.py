@@ -34,7 +34,7 @@ class FailureWords(LabCase):
         self.fails_with("no suitable node", self.swarmctl, "service", "scale", "--timeout=2s", f"{self.name}_web=3")
 
     def test_a_log_has_the_cause_of_a_failed_update_once(self) -> None:
-        self.deploy({"services": {"web": service("sleep 1d")}})
+        self.deploy({"services": {"web": service("sleep 1d", deploy={"update_config": {"failure_action": "pause"}})}})
         update = ("service", "update", "--timeout=4s", f"{self.name}_web")
         unplaced = self.swarmctl(*update, "--constraint-add=node.labels.zone==east", **IN_ONE_LOG)
         self.assert_says_once("no suitable node", 3, unplaced)

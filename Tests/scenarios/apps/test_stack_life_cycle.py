@@ -133,8 +133,8 @@ class StackLifeCycle(AppCase):
         self.assert_fails(created, 1, 'no volume plugin "nfs"')
 
     def test_unsupported_key_is_reported_with_its_line(self) -> None:
-        file = WEB + "    colour: red\n"
-        self.assert_contains(self.deploy(file, stack="unknown").stderr, "unknown.yml:6", "colour")
+        file = WEB + "    mac_address: red\n"
+        self.assert_contains(self.deploy(file, stack="unknown").stderr, "unknown.yml:6", "mac_address")
         self.swarmctl("stack", "rm", "unknown")
-        self.fails_with("colour", self.deploy, file, "--strict", stack="strict")
+        self.fails_with("mac_address", self.deploy, file, "--strict", stack="strict")
         self.assert_unlisted("strict", "stack")

@@ -21,7 +21,8 @@ class Causes(LabCase):
 
     def test_viewer_does_not_get_the_program_of_a_failed_update(self) -> None:
         def file(command: str) -> dict[str, object]:
-            deploy = {"placement": {"constraints": ["node.role==worker"]}, "update_config": {"monitor": "1s"}}
+            update = {"monitor": "1s", "failure_action": "pause"}
+            deploy = {"placement": {"constraints": ["node.role==worker"]}, "update_config": update}
             return {"services": {"web": {"image": IMAGE, "command": command, "stop_signal": "KILL", "deploy": deploy}}}
 
         invitation = self.swarmctl("user", "add", "-q", "vic", "--view", self.name).text
