@@ -38,7 +38,8 @@ class ProblemsOfServices(StatusCase):
 
     def test_a_failed_update_ends_with_its_rollback(self) -> None:
         self.deploy({"services": {"web": WEB}})
-        self.swarmctl("service", "update", "--detach", "--args", "false", f"{self.name}_web")
+        web = f"{self.name}_web"
+        self.swarmctl("service", "update", "--detach", "--update-failure-action=pause", "--args=false", web)
         self.becomes(lambda: [problem["Kind"] for problem in self.own()], ["update-failed"])
         self.remedy(self.own()[0])
         self.expect()

@@ -85,15 +85,20 @@ package struct KeptDeployment: Sendable {
         muted.output = CommandOutput { _ in }
         let baseline = try await KeptDeployment(former, muted) { $0.deploysEditedFiles = false }.deployment
         let other = try await baseline.preview()
-        func fields(_ name: String, in plan: StackPlan) -> [String: String] {
-            plan.service(named: name).map { SpecFields(Docker.ServiceSpec($0.spec)) { $0 }.texts } ?? [:]
+        func fields(_ spec: ServiceSpec?) -> [String: String] {
+            spec.map { SpecFields(Docker.ServiceSpec($0)) { $0 }.texts } ?? [:]
         }
         let objects = other.objects.filter { $0.action != .none && preview.objects.contains($0) }
         return objects.map { "\($0.kind) \($0.name)" }
             + other.services.compactMap { service in
                 if service.action == .create { return service.name }
-                let (old, new) = (fields(service.name, in: baseline.plan), fields(service.name, in: deployment.plan))
-                let names = service.changes.map(\.field).filter { old[$0] == new[$0] }
+                let planned: ServicePlan? = baseline.plan.service(named: service.name)
+                let old: [String: String] = fields(planned?.spec)
+                let new: [String: String] = fields(deployment.plan.service(named: service.name)?.spec)
+                // A default comes with any change of its service.
+                let filled: FilledDefaults? = planned?.defaults
+                let plain: [String: String] = fields(planned.map { filled?.withheld(from: $0.spec) ?? $0.spec })
+                let names = service.changes.map(\.field).filter { old[$0] == new[$0] && old[$0] == plain[$0] }
                 return names.isEmpty ? nil : "\(service.name) (\(names.joined(separator: ", ")))"
             }
     }
