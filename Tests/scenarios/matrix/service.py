@@ -94,7 +94,8 @@ class Service:
         if self.mode not in (Mode.GLOBAL, Mode.GLOBAL_JOB):
             deploy["replicas"] = self.replicas
         if not self.mode.is_job:
-            deploy["update_config"] = {"order": self.order, "monitor": self.monitor}
+            # By default, the end of a failed update depends on earlier crashes, which other operations cause.
+            deploy["update_config"] = {"order": self.order, "monitor": self.monitor, "failure_action": "pause"}
             deploy["rollback_config"] = {"monitor": "500ms"}
         environment = {
             "VERSION": self.version,

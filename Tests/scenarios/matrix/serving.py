@@ -158,7 +158,8 @@ class Trial:
 
     def file(self, version: Version) -> JSON:
         variables = {"VERSION": self.version, "PORT": MAIN, "LISTEN": version.listens, "DELAY": version.delay_seconds}
-        app = deploy(update_config={"order": "start-first", "monitor": "500ms"}, restart_policy={"delay": "1s"}) | {
+        update = {"order": "start-first", "monitor": "500ms", "failure_action": "pause"}
+        app = deploy(update_config=update, restart_policy={"delay": "1s"}) | {
             "image": IMAGE,
             "command": [PYTHON, "-IS", "/matrix/server.py"],
             "environment": variables,
