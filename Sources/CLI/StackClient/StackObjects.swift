@@ -178,7 +178,9 @@ package struct StackObjects: Sendable {
         running.isPaused = false
         let (spec, isChange) = comparison.compare(plain, with: running, restarts: false)
         guard isChange else { return plain }
-        guard !spec.mode.isJob, let next = read(Docker.ServiceSpec(spec)), next.ports == running.spec.ports,
+        // A first port replaces no task by itself, but must not open a way out of internal networks.
+        let closes: Bool = plain.spec.task.container.egress != wanted.spec.task.container.egress
+        guard !closes, !spec.mode.isJob, let next = read(Docker.ServiceSpec(spec)), next.ports == running.spec.ports,
             next.endpointMode == running.spec.endpointMode
         else { return wanted }
         // Running tasks take new aliases, and stay on a node that a new placement allows.

@@ -37,6 +37,7 @@ import Testing
                 - service app_old
                 + service app_api
                     image                                  api:1
+                    deploy.labels.swarm.rebalance          2m
                     deploy.replicas                        2
                     deploy.resources.reservations.memory   3GiB
                     networks.app_back                      api
