@@ -275,8 +275,11 @@ import Testing
     }
 
     private func forgetEarlierRevisions(_ engine: FakeEngine) async throws {
-        let revisions = try await engine.cluster.tables().revisions(of: .stack("app"))
-        try await engine.cluster.apply(revisions.dropLast().map { .delete(.revision($0.id), version: nil) })
+        let tables = try await engine.cluster.tables()
+        // The plans of detached deployments need their objects too, until a leader has watched them to their end.
+        let plans = tables.deployments.sorted.flatMap { tables.revisions(of: .deployment($0.id)) }
+        let earlier = tables.revisions(of: .stack("app")).dropLast() + plans
+        try await engine.cluster.apply(earlier.map { .delete(.revision($0.id), version: nil) })
     }
 
     @Test func aSecretWithAFixedNameCannotChangeItsContent() async throws {

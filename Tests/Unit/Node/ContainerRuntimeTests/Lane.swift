@@ -28,7 +28,7 @@ enum Lane {
 
     private static let releasedPrograms: String? = {
         let releases = (try? File.readText("Tests/releases.txt"))?.split(separator: "\n")
-        guard let commit = releases?.first(where: { $0.hasPrefix("0.1.0 ") })?.split(separator: " ")[1] else {
+        guard let commit = releases?.last?.split(separator: " ")[1] else {
             return nil
         }
         return [".build/release-archives", "../shared/released"]
@@ -36,7 +36,7 @@ enum Lane {
     }()
     static var hasReleasedPrograms: Bool { releasedPrograms != nil }
 
-    /// The first released `container-init`, unpacked into a folder of the lane.
+    /// The `container-init` of the last release, unpacked into a folder of the lane.
     static func releasedInit(in folder: String) throws -> String {
         let archive = try #require(releasedPrograms)
         let pid = try start("/bin/tar", ["tar", "-xJf", archive, "-C", folder, "container-init"], [])

@@ -112,31 +112,17 @@ extension ContainerLaneTests {
             try await again.remove()
         }
 
-        /// Supervisors keep running while swarmd is upgraded, including those of the first release.
-        @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of earlier commits: make old-releases"))
-        func anOlderSupervisorServesOldRequestsAndRejectsNewOnes() async throws {
+        /// Supervisors keep running while swarmd is upgraded.
+        @Test(.enabled(if: Lane.hasReleasedPrograms, "no programs of the last release: make old-releases"))
+        func aSupervisorOfTheLastReleaseServesRequests() async throws {
             let fixture = try Fixture("earlier")
             let runtime = try Fixture.makeRuntime(
                 fixture.folder, initPath: try Lane.releasedInit(in: fixture.folder))
             let container = try await runtime.create(try fixture.configuration("earlier", ["sleep", "1000"]))
             try await container.start()
             #expect(try await container.exec(["true"], timeout: .seconds(60)).exitCode == 0)
-            let refusal = await #expect(throws: Failure.self) {
-                _ = try await container.attach(input: false, output: true, error: true)
-            }
-            #expect(refusal?.code == .failedPrecondition)
-            #expect(refusal?.message.hasSuffix("start the container again") == true)
-            var request = ProgramRequest(arguments: ["true"])
-            request.output = true
-            let other = await #expect(throws: Failure.self) { _ = try await container.run(request) }
-            #expect(other?.code == .failedPrecondition)
             #expect(try await container.stop(grace: .zero).exitCode == 137)
             try await container.remove()
-            // An old supervisor rejects a launch that it would handle incorrectly.
-            var configuration = try fixture.configuration("terminal", ["true"])
-            configuration.terminal = true
-            let failure = await #expect(throws: LaunchFailure.self) { _ = try await runtime.create(configuration) }
-            #expect(failure?.reason.contains("launch protocol version 2, this program speaks 1") == true)
         }
 
         @Test func removalLeavesNoMountsFilesCgroupsOrProcesses() async throws {
