@@ -164,12 +164,6 @@ import Testing
         #expect(Set(addresses(db)).count == 4 && addresses(db).count == 4)
     }
 
-    @Test mutating func `No address is kept while a node is too old to share it`() throws {
-        try world.node("old")
-        let db = try members()
-        #expect(try world.stored(db).slotAddresses.isEmpty && serving(db) == 3)
-    }
-
     @Test mutating func `The two virtual IPs of a service differ only in their last bit`() throws {
         _ = try members()
         let web = try world.service("web", mode: .replicated(0)) { [network] in

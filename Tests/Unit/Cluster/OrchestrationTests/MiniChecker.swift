@@ -93,7 +93,13 @@ struct MiniChecker {
             slots[task.slotKey, default: 0] += 1
         }
         for (slot, count) in slots.sorted(by: { $0.key < $1.key }) where count > perSlot {
-            note("slot \(slot) of \(service.spec.name) has \(count) tasks")
+            let tasks = active.filter { $0.slotKey == slot }.map { task in
+                "version \(task.serviceVersion), \(task.status.state) for \(task.desiredState), "
+                    + "leaving: \(tables.isLeaving(task)), awaits its successor: \(task.awaitsSuccessor), "
+                    + "node: \(task.nodeID.flatMap { tables.nodes[$0] }.map { "\($0.status.state)" } ?? "none"), "
+                    + "age: \(now - task.meta.createdAt)"
+            }
+            note("slot \(slot) of \(service.spec.name) at version \(service.taskVersion) has \(count) tasks: \(tasks)")
         }
         var limit = MiniChecker.limit(service.spec)
         if let ceiling = ceilings[service.id], ceiling.until >= now { limit = max(limit, ceiling.count) }

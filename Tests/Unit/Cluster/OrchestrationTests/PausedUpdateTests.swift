@@ -116,7 +116,8 @@ import Testing
         let new = world.active(web)
         try world.observe(new[1], .failed, error: "task: non-zero exit (1)")
         for _ in 0..<3 { try step(&world) }
-        #expect(world.active(web).contains { $0.id == new[0].id } == hasDatabase)
+        #expect(try world.stored(web).update?.state == (hasDatabase ? .updating : .rollbackStarted))
+        #expect(!hasDatabase || world.active(web).contains { $0.id == new[0].id })
         if crashesToo, hasDatabase {
             try world.observe(world.active(web)[0], .failed, error: "task: non-zero exit (1)")
         }

@@ -139,11 +139,6 @@ import Testing
         let changed = world.now
         #expect(try world.run(.rebalance) == LoopOutput(wakeAt: changed + .seconds(600)))
         world.now = changed + .seconds(600)
-        // Not every node can read a stored rebalance yet.
-        #expect(try world.run(.rebalance).transactions.isEmpty)
-        var other = try world.service("other", mode: .replicated(0))
-        other.rebalance = Rebalance(state: .completed, startedAt: .zero, message: "")
-        try world.apply([.update(.service(other), bySpec: false)])
         try world.run(.rebalance)
         #expect(try world.stored(web).rebalance?.message == "nodes have changed")
         var steps = 0

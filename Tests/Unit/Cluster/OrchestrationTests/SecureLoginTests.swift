@@ -13,7 +13,7 @@ import Testing
     private let web: Service
 
     init() throws {
-        var world = try World()
+        var world = try World(format: StateFormat.lastRelease)
         web = try world.service {
             $0.labels = [HTTPRoute.label: "shop.internal", HTTPRoute.label(.auth): "users"]
             $0.deriveHTTPPorts()

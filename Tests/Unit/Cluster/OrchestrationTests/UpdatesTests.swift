@@ -366,6 +366,17 @@ import Testing
         #expect(wait.deadline(behind: [old], world.tables) == world.now + stop + OrchestrationLimits.placementTimeout)
     }
 
+    /// Begins the update, and stops the old tasks before a successor is prepared, as a swap of ports does.
+    private func stopWithoutSuccessors(_ service: Service, in world: inout World) throws {
+        try world.run(.updates)
+        let service = try world.stored(service)
+        for old in world.active(service) {
+            var new = TaskFactory.task(of: service, slot: old.slotKey, now: world.now, random: &world.random)
+            new.desiredState = .ready
+            try world.apply([.update(old.desiring(.shutdown)), .create(.task(new))])
+        }
+    }
+
     /// The first slot's new task takes the node whose port is free, so that the second one waits for the first one's old task.
     @Test func aSlowStopInAnotherSlotDoesNotFailTheUpdate() throws {
         var (world, web) = try updating(replicas: 2, nodes: 2) {
@@ -374,6 +385,7 @@ import Testing
             $0.task.container.stopGracePeriod = .seconds(300)
         }
         let old = world.active(web)
+        try stopWithoutSuccessors(web, in: &world)
         func rest(steps: Int) throws {
             for _ in 0..<steps {
                 try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling)
@@ -397,6 +409,7 @@ import Testing
             $0.ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]
             $0.task.container.stopGracePeriod = .seconds(300)
         }
+        try stopWithoutSuccessors(web, in: &world)
         for _ in 0..<44 {
             try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling)
             world.wait(.seconds(10))

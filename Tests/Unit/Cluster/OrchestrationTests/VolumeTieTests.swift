@@ -245,7 +245,7 @@ import Testing
         try tell(&world, 2, volume(by: "m.1"))
         try tell(&world, 1, volume(by: "m.2"))
         // The predecessor still holds the node's resources for a moment.
-        try world.update(members) { $0.task.container.environment = ["A=1"] }
+        try world.apply([.update(try world.stored(first).desiring(.shutdown))])
         try settle(&world)
         let old = try #require([first, second].first { (try? world.stored($0).desiredState) == .shutdown })
         let next = try #require(world.active(members).first { $0.slot == old.slot })

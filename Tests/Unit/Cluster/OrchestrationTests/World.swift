@@ -7,12 +7,13 @@ import Testing
 
 /// Cluster tables that a test builds directly and runs loops on.
 struct World {
-    var tables = ClusterTables()
+    var tables: ClusterTables
     var now = Timestamp(nanoseconds: 1_000_000_000_000)
     var random = SeededRandom(seed: 7)
     private(set) var index: UInt64 = 0
 
-    init(nodes: Int = 0, pools: [IPv4Network]? = nil) throws {
+    init(nodes: Int = 0, pools: [IPv4Network]? = nil, format: UInt8 = StateFormat.current) throws {
+        tables = ClusterTables(format: format)
         let pool = try #require(IPv4Network("10.0.0.0/8"))
         try create(.cluster(Cluster(id: ClusterID(using: &random), addressPools: pools ?? [pool])))
         for number in 0..<nodes { try node("n\(number + 1)") }
