@@ -90,6 +90,8 @@ struct MiniChecker {
         var slots: [SlotKey: Int] = [:]
         // A prepared task may start as soon as the outdated one has ended, before the update has retired that one.
         for task in active where !task.status.state.isTerminal || task.serviceVersion == service.taskVersion {
+            // A drain may meet the successor of a rebalanced task, which then hands over to a third one.
+            if perSlot == 2, service.rebalance != nil, task.awaitsSuccessor, tables.isLeaving(task) { continue }
             slots[task.slotKey, default: 0] += 1
         }
         for (slot, count) in slots.sorted(by: { $0.key < $1.key }) where count > perSlot {
