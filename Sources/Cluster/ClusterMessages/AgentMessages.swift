@@ -213,8 +213,7 @@ private struct Handover: StructMessage {
 public indirect enum ManagerMessage: ChoiceMessage {
     case assignments(AssignmentMessage)
     case end(SessionEnd)
-    /// Sent for each heartbeat. An agent that receives none tries another manager. `time` is the leader's clock,
-    /// or zero from a leader older than 0.6.0.
+    /// Sent for each heartbeat. An agent that receives none tries another manager. `time` is the leader's clock.
     case heartbeatAnswer(time: Timestamp)
     /// Asks the node for a round trip through the overlay. It answers only if that succeeds.
     case reachQuestion(number: UInt64)

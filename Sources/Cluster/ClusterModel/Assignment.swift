@@ -112,7 +112,7 @@ extension AssignmentKey: ChoiceMessage {
 public enum WantedRole: Hashable, Sendable {
     case worker
     /// - Parameter raftID: the Raft id that the node should have. 0 means that the id is assigned when the node
-    ///   requests its certificate. Nil, sent by older managers, means its current id.
+    ///   requests its certificate. Nil means its current id.
     case manager(raftID: UInt64?)
 }
 
@@ -134,7 +134,7 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var removals: [AssignmentKey]
     /// `HOST:PORT` of every manager, for failover.
     public var managers: [String]
-    /// Node ids of the managers; empty if the leader is too old to send them.
+    /// Node ids of the managers.
     public var managerNodes: [NodeID]
     /// Nodes whose certificates are revoked: all known ones in the first message of a session, then only new ones.
     public var removedNodes: [NodeID]
@@ -148,7 +148,7 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var wantsAnswer: Bool
     /// In the last message of a complete set: the parts of the registration that are left out, and that the node keeps.
     public var kept: [ViewDigest]
-    /// Nil if the leader is too old to send them: the node keeps those that it has.
+    /// Nil means that the node keeps those that it has.
     public var protections: Protections?
     /// The private subnets that any node has a route to; nil if unchanged in this session, which begins with none.
     public var routes: NodeRoutes?
@@ -333,7 +333,7 @@ public struct ServiceEndpoint: Hashable, Sendable {
     public var stack: String
     /// The host names of sticky slots, which resolve also while a slot has no running task.
     public var slotNames: [SlotName] = []
-    /// Nil in the ingress network, and from a leader older than 0.7.0.
+    /// Nil in the ingress network.
     public var traits: ServiceTraits?
 
     public init(

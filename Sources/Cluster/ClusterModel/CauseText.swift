@@ -1,4 +1,4 @@
-/// Parts of messages by which ``LegacyText``  recognizes a cause, so they cannot change.
+/// Parts of messages by which ``LegacyText`` recognizes a cause, so they cannot change.
 public enum CauseText {
     /// In the message of an update's status.
     public static let canaryTakenBack = "canary taken back"

@@ -70,7 +70,7 @@ public struct ImageUpdateRun: Hashable, Sendable {
     public var image = ""
     /// The ID of a backup that was made for the deployment; empty if the stack has none.
     public var backup = ""
-    /// Nil while a node is too old to store it.
+    /// Nil in a run that an earlier release has stored without one.
     public var probation: ImageProbation?
 
     public init(stack: String, services: [String], author: Author) {

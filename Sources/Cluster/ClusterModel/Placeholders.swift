@@ -102,7 +102,7 @@ struct TemplateAction {
     }
 
     /// Escapes a text for use in a template. It becomes a string literal action only if it is empty, has braces, or
-    /// starts or ends with whitespace that a neighboring action could trim: older nodes do not support such actions.
+    /// starts or ends with whitespace that a neighboring action could trim. Stored specs have this form.
     static func saying(_ text: String) -> String {
         let hasPlainEnds = text.first?.isWhitespace == false && text.last?.isWhitespace == false
         if hasPlainEnds, !text.contains(where: { "{}".contains($0) }) { return text }

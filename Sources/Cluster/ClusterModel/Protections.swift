@@ -28,8 +28,7 @@ extension Protections: StructMessage {
     }
 }
 
-/// The stored form: labels of the cluster, which managers of every version keep. New fields would keep older nodes from
-/// joining any new cluster.
+/// The stored form: labels of the cluster.
 extension Protections {
     private static let ingressLabel = OwnLabel.ingressProtection.name
     private static let appArmorLabel = OwnLabel.appArmorProtection.name

@@ -4,7 +4,7 @@ internal import Synchronization
 /// Limits the work that each event loop does for new connections between two polls of its established ones.
 ///
 /// After an election, all nodes connect at once. A loop that served all their handshakes and first calls in one turn
-/// would delay the answers to nodes that are already back, and the heartbeats of older managers, for seconds.
+/// would delay the answers to nodes that are already back for seconds.
 final class ConnectionPacer: Sendable {
     private let queues = Mutex<[ObjectIdentifier: NIOLoopBound<PacedReads>]>([:])
 

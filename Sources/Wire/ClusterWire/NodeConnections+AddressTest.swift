@@ -7,7 +7,7 @@ internal import Primitives
 
 extension NodeConnections {
     /// Makes a handshake with the node at the address, and has each of the managers make one. A manager that does not
-    /// answer, or is too old, has no say: the promotion may be meant to replace it.
+    /// answer has no say: the promotion may be meant to replace it.
     ///
     /// - Throws: ``Failure`` `failedPrecondition` with the first reason.
     public func run(_ test: AddressTest, alsoOn managers: [String] = []) async throws {

@@ -35,7 +35,7 @@ public struct CommitJob: Codable, Hashable, Sendable {
     public var Preview: PreviewPlace?
     /// The revision to return to after a failure; 0 if the stack did not exist.
     public var ReturnTo: UInt64?
-    /// Nil while a node is too old to store an approval: no commit is held then.
+    /// No commit is held without it.
     public var Baseline: CommitBaseline?
     /// The run's id, which its deployment gets.
     public var ID: String?

@@ -41,6 +41,7 @@ extension LogOptions {
         var headers: HTTPFields = [.contentType: type]
         // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
         if follow { headers[.connection] = "close" }
+        // For 0.9.0: its client checks these two headers.
         if grep != nil, let name = HTTPField.Name(LogPattern.header) { headers[name] = "1" }
         if kept != nil, let name = HTTPField.Name(KeptLogSelection.header) { headers[name] = "1" }
         return headers

@@ -11,8 +11,7 @@ extension ClusterTables {
         return Author(name: caller.author.name, commit: push.commit)
     }
 
-    /// The author to store with a service or revision. Nil in a cluster without a log, unless the stack comes from git:
-    /// nodes may be too old to read it.
+    /// The author to store with a service or revision. Nil in a cluster without a log, unless the stack comes from git.
     public func storedAuthor(_ caller: Caller, ofStack name: String?, now: Timestamp) -> Author? {
         keepsAudit || name.flatMap({ stack(named: $0) })?.source != nil ? author(caller, ofStack: name, now: now) : nil
     }

@@ -87,7 +87,7 @@ public struct BackupOrder: Hashable, Sendable {
 
     public var isOfKit: Bool { !kit.isEmpty }
     public var isOfFolder: Bool { volume.hasPrefix("/") }
-    /// See ``Cluster/incarnation``; empty from a manager before 0.7.0.
+    /// See ``Cluster/incarnation``.
     public var incarnation: String
 
     public init(

@@ -29,7 +29,7 @@ public enum AssignmentLimits {
     /// The number of unchanged tasks after which a flush leaves further nodes to the next one.
     static let tasksPerFlush = 20_000
     /// The number of nodes that get their changed tasks in one flush. The answers to all heartbeats share the network
-    /// threads with these messages, and so do the links of older managers.
+    /// threads with these messages.
     static let nodesPerFlush = 1_000
     /// Maximum number of updated items in one message.
     public static let itemsPerMessage = 200

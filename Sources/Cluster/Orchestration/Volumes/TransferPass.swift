@@ -467,7 +467,7 @@ extension VolumeTransfer {
     func entering(_ phase: Phase, at now: Timestamp) -> VolumeTransfer {
         var next = self
         (next.phase, next.since, next.fault) = (phase, now, "")
-        // `retention(after:on:)` releases the copy. Without `sender`, nodes may be too old to hold it.
+        // `retention(after:on:)` releases the copy. Without `sender`, the source has reported no identity.
         next.keepsCopy = phase == .cancelled && sender != nil
         return next
     }

@@ -34,8 +34,6 @@ extension BackupRepository {
 }
 
 extension ClusterTables {
-    /// A finding cannot be stored while a node is too old to read it.
-
     public func repositoryToCheck(at now: Timestamp) -> BackupRepository? {
         cluster?.repositories.first { $0.isCheckDue(at: now) }
     }

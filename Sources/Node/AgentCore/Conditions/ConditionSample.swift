@@ -72,7 +72,7 @@ public struct ClockComparison: Sendable {
 
     public init() {}
 
-    /// - Parameter leader: zero if the leader is too old to send its time.
+    /// - Parameter leader: the leader's time; zero counts as no difference.
     public mutating func onAnswer(leader: Timestamp, own: Timestamp) {
         secondsAhead.append(leader == .zero ? 0 : (own - leader).components.seconds)
         if secondsAhead.count > ConditionLimits.clockSamples { secondsAhead.removeFirst() }

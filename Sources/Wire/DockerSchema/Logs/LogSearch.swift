@@ -2,8 +2,7 @@ public import Primitives
 
 /// Selects the lines of logs that contain a ``LogPattern``, after joining the pieces of long lines.
 ///
-/// Searching the matches again yields the same matches. So managers repeat the search of their nodes, and need not know
-/// whether a node is too old to search.
+/// Searching the matches again yields the same matches. So managers can repeat the search of their nodes.
 ///
 /// `Log` identifies a log. `Label` is the caller's data about a piece, such as its time.
 public struct LogSearch<Log: Hashable & Sendable, Label: Sendable>: Sendable {

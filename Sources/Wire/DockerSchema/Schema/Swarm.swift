@@ -59,7 +59,7 @@ extension Docker {
     }
 
     public struct OrchestrationConfig: Codable, Hashable, Sendable {
-        /// The stored and shown value of a negative limit, which older versions of `swarmctl` cannot read.
+        /// The stored and shown value of a negative limit.
         static let unlimited = UInt64(Int32.max)
 
         /// Negative for no limit.

@@ -263,7 +263,7 @@ extension NodeVolumes {
             }
             if !isCopied {
                 let kept = try keepAside(volume)
-                // An older node takes over without the history, so this data would later pass for the newer one.
+                // A takeover without `sender` has no history, so this data would later pass for the newer one.
                 if transfer.phase == .takenOver, transfer.dataTime != nil, transfer.sender == nil,
                     let former = data(of: kept), former.identity.generation > 0
                 {
