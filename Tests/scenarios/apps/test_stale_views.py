@@ -10,6 +10,8 @@ class StaleViews(LabCase):
     managers, workers, budget_seconds = 1, 1, 70
 
     def release(self, name: str, version: int) -> None:
+        # With start-first, the tasks that still drain could take all free addresses of the small subnet.
+        update = {"order": "stop-first", "monitor": "100ms"}
         web: dict[str, Any] = {
             "image": IMAGE,
             "init": True,
@@ -17,7 +19,7 @@ class StaleViews(LabCase):
             "environment": {"V": str(version)},
             "ports": [f"{self.port + (name == 'wiki')}:80"],
             "networks": ["small"],
-            "deploy": {"placement": {"constraints": ["node.hostname==n1"]}, "update_config": {"monitor": "100ms"}},
+            "deploy": {"placement": {"constraints": ["node.hostname==n1"]}, "update_config": update},
         }
         self.deploy({"services": {"web": web}, "networks": {"small": {"external": True}}}, stack=name)
 
