@@ -111,7 +111,10 @@ import Testing
             let second = Self.file.replacing("web:1", with: "web:2")
             let failed = try await folder.stack("deploy", second, "--on-failure=rollback", "--timeout=2s", on: engine)
             #expect(failed.status == 3 && failed.stderr.contains("app_db did not work before it either"), "\(failed)")
-            #expect(try await !status(engine).isAcceptedUnwatched)
+            // `status` shows the detached deployment, which the leader still watches.
+            let all = try await swarmctl("stack", "status", "--all", "--json", "app", on: engine)
+            let records = try DockerJSON.decode([DeploymentView].self, from: Array(all.stdout.utf8))
+            #expect(records.map(\.isAcceptedUnwatched) == [false, true], "\(all)")
             #expect(try await images(engine) == ["db:1", "web:2"])
         }
     }
