@@ -169,24 +169,23 @@ class Mistakes(Site):
         self.release(**keys)
         self.succeed(self.file(keys))
 
-    def fail_late(self, keys: Keys, *words: str, crashes: bool) -> None:
-        """Changes only the command, to one that the managers take for a repair at first."""
+    def fail_late(self, keys: Keys, *words: str) -> None:
+        """Changes only the command, to one that the managers take for a repair at first, and so do not undo."""
         self.release(**STOP_FIRST)
         keys = keys | variables(RELEASE="1") | STOP_FIRST
-        self.fail_with(Mistake(keys, words, shows_after_seconds=30, crashes=crashes), 2)
-        if not crashes:
-            self.swarmctl("service", "rollback", f"{self.name}_web")
+        self.fail_with(Mistake(keys, words, shows_after_seconds=30, crashes=False), 2)
+        self.swarmctl("service", "rollback", f"{self.name}_web")
         self.becomes(self.visit, "200 1")
 
     @slow
     def test_late_loopback(self) -> None:
         keys = command("127.0.0.1:8000", before="sleep 30")
-        self.fail_late(keys, "8000 only at 127.0.0.1", "Listening at", crashes=False)
+        self.fail_late(keys, "8000 only at 127.0.0.1", "Listening at")
 
     @slow
     def test_late_crash_of_a_new_command(self) -> None:
         keys = command(before="sleep 30", options="--no-such")
-        self.fail_late(keys, "non-zero exit", "unrecognized arguments", crashes=True)
+        self.fail_late(keys, "non-zero exit", "unrecognized arguments")
 
     def change_command(self, script: str, *options: str) -> Result:
         self.deploy(self.file({"x-http": [], "ports": [f"{self.port}:80"], "command": "httpd -f -h /www"} | STOP_FIRST))
