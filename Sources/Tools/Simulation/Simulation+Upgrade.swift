@@ -52,7 +52,7 @@ extension Simulation {
         coverage.note(.formatRaised)
     }
 
-    /// What the end of an upgrade still lacks; nil if nothing.
+    /// The reason why the upgrade has not ended; nil if it has.
     func upgradeProblem(_ tables: ClusterTables) -> String? {
         guard options.isUpgrade else { return nil }
         guard tables.isUpgraded else { return "the format is not raised, although all nodes are upgraded" }

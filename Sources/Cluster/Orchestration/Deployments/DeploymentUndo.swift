@@ -3,7 +3,7 @@ public import ClusterState
 import Deploying
 public import Primitives
 
-/// What the rollback of a deployment returns to: the stack as it is, without the deployment's own changes. Pure.
+/// The target of a deployment's rollback: the stack as it is, without the deployment's own changes. Pure.
 public struct DeploymentUndo: Sendable {
     /// The specs that the stack is to have, ordered by name.
     public let services: [ServiceSpec]
