@@ -94,7 +94,8 @@ let subjects: KeyValuePairs<String, [String]> = [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "CFanotify", "WorkerNode",
     ],
-    "API": ["Following", "Updating", "Problems", "EngineAPI", "BuildKitAPI"],
+    "Watching": ["Following", "Updating", "Problems"],
+    "API": ["EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
