@@ -144,7 +144,7 @@ programs: check-tools
 .PHONY: build-arm64
 build-arm64: deps ## Build the programs for ARM64 on x86-64, in .build/arm64.
 	@deploy/build/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
-	@deploy/cross/build.sh
+	@deploy/build/cross/build.sh
 
 .PHONY: clean
 clean: ## Remove .build, and the objects that all checkouts share.
@@ -156,7 +156,7 @@ clean: ## Remove .build, and the objects that all checkouts share.
 
 .PHONY: package
 package: check-swift deps build$(CROSS:%=-%) ## Make a Debian package and an archive, also for ARCH=arm64.
-	@deploy/package.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) .build/packages
+	@deploy/package/package.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) .build/packages
 
 .PHONY: release
 release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
@@ -165,47 +165,47 @@ release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
 	@# Link again: the build does not notice updates of the static libraries.
 	@cache=$$(deploy/build/cache-folder.sh); flock "$$cache/lock" rm -f "$$cache"/swarm/.build/release/{swarmd,swarmctl,container-init}
 	@$(MAKE) --no-print-directory build $(CROSS:%=build-%)
-	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
+	@deploy/release/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
 
-# The steps of .github/workflows/release.yml. deploy/github.sh names the variables that they read.
+# The steps of .github/workflows/release.yml. deploy/release/github.sh names the variables that they read.
 .PHONY: release-check
 release-check: ## Check that RELEASE_TAG fits the sources and the changelog, and that RELEASE_KEY signs.
-	@deploy/github.sh check
+	@deploy/release/github.sh check
 
 .PHONY: release-files
 release-files: check-swift deps build$(CROSS:%=-%) ## Write the unsigned files of a release, also for ARCH=arm64.
 	@deploy/build/install.sh "for a release" openssh-client
 	@folder="$(RELEASE_FILES)/$(or $(CROSS),$$(dpkg --print-architecture))"; rm -rf "$$folder"; \
-	    deploy/release-files.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) "$$folder"
+	    deploy/release/release-files.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) "$$folder"
 
 .PHONY: release-sign
 release-sign: ## Sign these files with RELEASE_KEY, and write the release to RELEASE_DIR.
-	@deploy/github.sh sign "$(RELEASE_FILES)" "$(RELEASE_DIR)"
+	@deploy/release/github.sh sign "$(RELEASE_FILES)" "$(RELEASE_DIR)"
 
 .PHONY: release-publish
 release-publish: ## Publish RELEASE_DIR as the release RELEASE_TAG on GitHub, with gh.
-	@deploy/github.sh publish "$(RELEASE_DIR)"
+	@deploy/release/github.sh publish "$(RELEASE_DIR)"
 
 .PHONY: install
 install: $(if $(wildcard $(RELEASE)/swarmd),,check-swift) deps ## Install programs, services and manual to PREFIX (/usr/local).
 	@# Swift may not be in the PATH of root: `make build && sudo make install`.
 	@if command -v swift >/dev/null || [ ! -x $(RELEASE)/swarmd ]; then $(MAKE) --no-print-directory build; else \
 	    echo "swift is not in PATH, so these are the programs of $$(date -r $(RELEASE)/swarmd '+%F %R'). After a change, run make build first."; fi
-	@deploy/activate.sh check "$(DESTDIR)" "$(PREFIX)" $(RELEASE)
-	@deploy/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
-	@deploy/activate.sh install "$(DESTDIR)" "$(PREFIX)"
+	@deploy/package/activate.sh check "$(DESTDIR)" "$(PREFIX)" $(RELEASE)
+	@deploy/package/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
+	@deploy/package/activate.sh install "$(DESTDIR)" "$(PREFIX)"
 
 .PHONY: uninstall
 uninstall: ## Stop the containers and uninstall. Data and settings stay.
 	@[ -e "$(DESTDIR)$(PREFIX)/bin/swarmd" ] || { \
 	    echo "there is no $(DESTDIR)$(PREFIX)/bin/swarmd: use the PREFIX and DESTDIR of its installation" >&2; exit 1; }
-	@deploy/activate.sh uninstall "$(DESTDIR)" "$(PREFIX)"
-	@deploy/install.sh --remove "$(DESTDIR)" "$(PREFIX)"
-	@deploy/activate.sh forget "$(DESTDIR)" "$(PREFIX)"
+	@deploy/package/activate.sh uninstall "$(DESTDIR)" "$(PREFIX)"
+	@deploy/package/install.sh --remove "$(DESTDIR)" "$(PREFIX)"
+	@deploy/package/activate.sh forget "$(DESTDIR)" "$(PREFIX)"
 
 .PHONY: demo
 demo: check-root check-swift deps programs ## Start a cluster on this machine and use it, step by step.
-	@LAB_DIR=$(LAB_DIR) deploy/demo.sh $(BUILT)
+	@LAB_DIR=$(LAB_DIR) deploy/build/demo.sh $(BUILT)
 
 .PHONY: demo-down
 demo-down: check-root ## Remove what `make demo` left running.

@@ -65,7 +65,7 @@ def all_pieces(root: Path) -> list[Piece]:
     machines = f"{INSIDE} Tests/machines/ssh/machines.py {PROGRAMS}"
     arm64 = "make --no-print-directory package ARCH=arm64 && Tests/machines/ssh/arm64-disk.sh"
     # A folder of its own spares the cluster of `make demo`.
-    demo = f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh"
+    demo = f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/build/demo.sh"
     compose = f"Tests/peers/migration/compose.py {PROGRAMS}"
     basic = "Tests/harness/runners/test.sh basic"
     return [

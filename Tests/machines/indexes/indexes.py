@@ -33,8 +33,8 @@ EVERYWHERE = [
 # Other lists: the file, a pattern for the names, and the Debians that need them.
 LISTS = [
     ("Makefile", r"^\w*DEPS [:+]?= (.*)", BOTH),
-    ("deploy/notices.sh", r"^for name in (lib.*?);", BOTH),
-    ("deploy/cross/toolchain.sh", r"^libraries=\(([^)]*)", ("bookworm",)),
+    ("deploy/package/notices.sh", r"^for name in (lib.*?);", BOTH),
+    ("deploy/build/cross/toolchain.sh", r"^libraries=\(([^)]*)", ("bookworm",)),
     ("deploy/examples/shop/fetch.sh", r"^get \w+ (.*)", ("bookworm",)),
     ("Tests/harness/lint/linters.py", r"(?:^ESLINT = \[|from_debian\((?=\"))([^])]*)", BOTH),
     # The package's Depends are computed from the programs, and this test spells them out.
@@ -121,7 +121,7 @@ def configured_mirror() -> str:
 
 def apt(folder: str, mirror: str, suite: str, *words: str) -> subprocess.CompletedProcess[str]:
     """apt-get for an empty Debian on x86-64, with its state in the folder."""
-    script = 'fail() { exit 1; }; . deploy/cross/debian.sh; private_apt "$@"'
+    script = 'fail() { exit 1; }; . deploy/build/cross/debian.sh; private_apt "$@"'
     variables = os.environ | {"downloads": folder, "DEBIAN_MIRROR": mirror}
     command = ["bash", "-ec", script, "bash", suite, "amd64", *words]
     return subprocess.run(command, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)

@@ -28,9 +28,9 @@ if [ "${1:-}" = inside ]; then
     step "the packages of make test install" make basic-test-deps
     step "the build finds all that it needs" make check-tools
     step "this system's xterm.js is embedded" python3 Sources/Tools/EmbedPage/embed.py /tmp/page.swift /usr/share/nodejs/xterm
-    step "the package is made" deploy/package.sh .build/release .build/packages
+    step "the package is made" deploy/package/package.sh .build/release .build/packages
     step "the package installs" apt-get install -y --no-install-recommends ./.build/packages/swarmd_*.deb
-    step "the demo runs on the installed programs" Tests/harness/inside.sh deploy/demo.sh /usr/bin
+    step "the demo runs on the installed programs" Tests/harness/inside.sh deploy/build/demo.sh /usr/bin
     step "the packages and the kernel of make test-cluster install" make test-deps
     echo "newcomer: $(grep -c '^ *step "' "$0") passed, 0 failed"
     exit

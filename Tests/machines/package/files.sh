@@ -18,7 +18,7 @@ git diff --binary HEAD | git -C "$clone" apply --allow-empty
 mkdir "$work/again"
 # This file must reach neither the package nor the installation.
 echo secret >"$clone/deploy/examples/wordpress/password"
-(umask 077 && cd / && TZ=Asia/Tokyo LC_ALL=C.UTF-8 "$clone/deploy/package.sh" "$programs" "$work/again" >/dev/null)
+(umask 077 && cd / && TZ=Asia/Tokyo LC_ALL=C.UTF-8 "$clone/deploy/package/package.sh" "$programs" "$work/again" >/dev/null)
 for file in "$packages"/*; do
     does "the same programs make the same ${file##*.}, whoever does it and where" cmp "$file" "$work/again/${file##*/}"
 done

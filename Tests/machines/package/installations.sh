@@ -11,11 +11,11 @@ own_installation() {
     # The archive has the same files: see files.sh.
     tar -C / -xzf archive.tar.gz
     cp /etc/swarm/swarmd.conf.example /etc/swarm/swarmd.conf
-    does "systemd learns of it" source/deploy/activate.sh install "" /usr/local
+    does "systemd learns of it" source/deploy/package/activate.sh install "" /usr/local
     does "it starts" systemctl enable --now swarmd
     does "a container" starts_plain
     before=$(running)
-    does "it is installed again" source/deploy/activate.sh install "" /usr/local
+    does "it is installed again" source/deploy/package/activate.sh install "" /usr/local
     went_on "containers went on"
     phase "the package beside it"
     # apt gives dpkg a terminal, which ends lines with \r, too.
@@ -27,10 +27,10 @@ own_installation() {
     does "its data stay" test -e /var/lib/swarm/images
     does "its settings stay" test -e /etc/swarm/swarmd.conf
     phase "make uninstall"
-    does "systemd ends it" source/deploy/activate.sh uninstall "" /usr/local
+    does "systemd ends it" source/deploy/package/activate.sh uninstall "" /usr/local
     same "no container runs" "" "$(pgrep -f 'container-init|swarm-network')"
-    does "its files are removed" source/deploy/install.sh --remove "" /usr/local
-    does "systemd forgets it" source/deploy/activate.sh forget "" /usr/local
+    does "its files are removed" source/deploy/package/install.sh --remove "" /usr/local
+    does "systemd forgets it" source/deploy/package/activate.sh forget "" /usr/local
     same "nothing is left but data and settings" "/etc/swarm/swarmd.conf /etc/swarm/swarmd.conf.example" \
         "$(find /usr/local /etc -name '*swarm*' ! -type d | sort | tr '\n' ' ' | sed 's/ $//')"
 }

@@ -6,7 +6,7 @@ tree=$1 suite=$2 folder=$3
 work=$(mktemp -d -p /var/tmp)
 trap 'rm -rf "$work"' EXIT
 downloads=$work/apt
-. deploy/cross/debian.sh
+. deploy/build/cross/debian.sh
 
 fail() {
     echo "kernel.sh: $*" >&2

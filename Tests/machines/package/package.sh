@@ -77,7 +77,7 @@ mkdir -p $work
 : >$work/console
 version=$("$programs/swarmctl" --version | sed 's/.* //')
 export FOREIGN_LIBRARIES=1 PACKAGE_COMPRESSION=none
-PACKAGE_VERSION=$version deploy/package.sh "$programs" $work/first >/dev/null
+PACKAGE_VERSION=$version deploy/package/package.sh "$programs" $work/first >/dev/null
 # The file for needrestart is this project's own.
 tar -tzf $work/first/*.tar.gz | grep -vx etc/needrestart/conf.d/swarmd-local.conf | grep -E '/$|^etc/.*\.conf$' &&
     fail "unpacking the archive would change these folders or settings of the machine"
@@ -141,7 +141,7 @@ for library in $(ldd "$programs/swarmd" "$programs/swarmctl" | awk '$3 ~ /swift/
     install -D -m 644 "$library" "$start/swift$library"
 done
 if [[ $scenario != lxc* && $scenario != small ]]; then
-    PACKAGE_VERSION=$version+1 deploy/package.sh "$programs" $work/second >/dev/null
+    PACKAGE_VERSION=$version+1 deploy/package/package.sh "$programs" $work/second >/dev/null
     mv $work/second/*.deb $start/checks/second.deb
 fi
 mv $work/first/*.deb $start/checks/first.deb

@@ -11,14 +11,14 @@ for name in signer stranger; do gpg --quiet --batch --passphrase '' --quick-gene
 release=$work/release
 
 echo "# a release"
-refuses "an unknown key is refused" "exactly one secret key" deploy/release.sh "$1" "$release" nobody
-refuses "so is a name of two keys" "exactly one secret key" deploy/release.sh "$1" "$release" test
-refuses "and an address that is no URL" RELEASE_URL env "RELEASE_URL=it's here" deploy/release.sh "$1" "$release" signer
-refuses "and programs of another version than the tag" "the tag is v0.0.1" env RELEASE_TAG=v0.0.1 deploy/release.sh "$1" "$release" signer
+refuses "an unknown key is refused" "exactly one secret key" deploy/release/release.sh "$1" "$release" nobody
+refuses "so is a name of two keys" "exactly one secret key" deploy/release/release.sh "$1" "$release" test
+refuses "and an address that is no URL" RELEASE_URL env "RELEASE_URL=it's here" deploy/release/release.sh "$1" "$release" signer
+refuses "and programs of another version than the tag" "the tag is v0.0.1" env RELEASE_TAG=v0.0.1 deploy/release/release.sh "$1" "$release" signer
 # The workflow's way, in two steps. Tests/machines/ssh/release.py signs programs in one.
-does "its files are written" env "RELEASE_TAG=v$("$1/swarmctl" --version | sed 's/.* //')" deploy/release-files.sh "$1" "$work/files"
-does "and signed without Swift" env PATH=/usr/bin:/bin deploy/release.sh "$work/files" "$release" signer
-refuses "it is not overwritten" "never overwritten" deploy/release.sh "$1" "$release" signer
+does "its files are written" env "RELEASE_TAG=v$("$1/swarmctl" --version | sed 's/.* //')" deploy/release/release-files.sh "$1" "$work/files"
+does "and signed without Swift" env PATH=/usr/bin:/bin deploy/release/release.sh "$work/files" "$release" signer
+refuses "it is not overwritten" "never overwritten" deploy/release/release.sh "$1" "$release" signer
 cd "$release" || exit
 package=$(echo *.deb)
 does "its checksums are signed" gpgv --keyring ./swarm-keyring.gpg SHA256SUMS.asc SHA256SUMS

@@ -14,7 +14,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 VERSION_FILE = "Sources/Cluster/ClusterModel/EngineVersion.swift"
 VERSION = ".".join(re.findall(r"current = EngineVersion\((\d+), (\d+), (\d+)\)", (ROOT / VERSION_FILE).read_text())[0])
-SCRIPTS = [f"deploy/{name}.sh" for name in ("github", "release", "get", "common")]
+SCRIPTS = [f"deploy/{name}.sh" for name in ("release/github", "release/release", "release/get", "package/common")]
 DOWNLOADS = f"/owner/name/releases/download/v{VERSION}"
 # make and the shell must pass it on unchanged.
 PASSPHRASE = "it's $(a) #secret"

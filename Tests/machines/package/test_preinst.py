@@ -44,7 +44,8 @@ class Preinst(unittest.TestCase):
         (folder / "swarmctl").write_text(SWARMCTL)
         (folder / "swarmctl").chmod(0o755)
         (folder / "deploy").symlink_to(ROOT / "deploy")
-        (folder / "preinst").write_text((ROOT / "deploy/debian/preinst").read_text().replace("@VERSION@", CURRENT))
+        script = (ROOT / "deploy/package/debian/preinst").read_text()
+        (folder / "preinst").write_text(script.replace("@VERSION@", CURRENT))
         answers = {
             "INSTALLED": "" if installed == "0.1.0" else f"swarmctl {installed}",
             "INFO": state and f"{installed} {state}",

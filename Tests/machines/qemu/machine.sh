@@ -70,7 +70,7 @@ fetch_kernel() {
     archives=$work/package
     if [ -z "$package" ] || ! (cd $archives && apt-get download -qq "$package" >/dev/null 2>&1); then
         downloads=$PWD/$work/package/apt
-        . deploy/cross/debian.sh
+        . deploy/build/cross/debian.sh
         archives=$(packages_of bookworm amd64)
         private_apt bookworm amd64 download linux-image-amd64
         package=$(dpkg-deb --field "$archives"/linux-image-amd64_*.deb Depends | grep -o 'linux-image-[0-9][^ ,]*')

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../../.."
 work=$PWD/.build/arm64-machine
 downloads=$work/apt root=$work/root start=$work/start
 PATH=$PATH:/usr/sbin:/sbin
-. deploy/cross/debian.sh
+. deploy/build/cross/debian.sh
 
 fail() {
     echo "arm64-disk.sh: $*" >&2

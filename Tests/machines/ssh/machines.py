@@ -53,7 +53,7 @@ class Packages:
             (folder / "bin/gzip").chmod(0o755)
             path = f"{folder}/bin:{os.environ['PATH']}"
             settings = {"FOREIGN_LIBRARIES": "1", "PACKAGE_COMPRESSION": "none", "PATH": path}
-            run("deploy/package.sh", programs, folder, env=os.environ | settings)
+            run("deploy/package/package.sh", programs, folder, env=os.environ | settings)
             (folder / state).touch()
         self.deb, self.archive = next(folder.glob("*.deb")), next(folder.glob("*.tar.gz"))
         self.version = run(programs / "swarmctl", "--version").split()[-1]

@@ -114,7 +114,7 @@ def through_ssh(lab, packages):
 
 def client_image(lab):
     """The ARM64 machine stands in for a Mac: it runs the image, whose ssh reaches the manager."""
-    run("deploy/client/image.sh", ".build/arm64", lab.folder)
+    run("deploy/release/client/image.sh", ".build/arm64", lab.folder)
     (image,) = lab.folder.glob("swarmctl-image-*-aarch64.tgz")
     with image.open("rb") as file:
         run("ssh", "root@pi", "swarmctl load", stdin=file, env=lab.environment)

@@ -48,7 +48,7 @@ def publish(lab, programs):
     try:
         for name in ("signer", "stranger"):
             run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", name, "ed25519", "sign", env=settings)
-        run("deploy/release.sh", programs, folder, "signer", env=settings)
+        run("deploy/release/release.sh", programs, folder, "signer", env=settings)
         run("gpg", "-u", "stranger", "-abo", folder / "other.asc", folder / "SHA256SUMS", env=settings)
         (folder / "other.gpg").write_bytes(subprocess.check_output(["gpg", "--export", "stranger"], env=settings))
     finally:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""hook.py [TEST...]: runs deploy/dns-lexicon with the real Lexicons of PyPI and Debian 12. Needs root.
+"""hook.py [TEST...]: runs deploy/package/dns-lexicon with the real Lexicons of PyPI and Debian 12. Needs root.
 
 The providers are mocks, in a network namespace that has only loopback. /root and /opt are empty there.
 """
@@ -65,7 +65,7 @@ class Hook(unittest.TestCase):
         cls.work = work = Path(cls.enterClassContext(tempfile.TemporaryDirectory(dir="/tmp")))
         shutil.copytree(FROM_PIPX, work / "venv", symlinks=True)
         run("chmod", "-R", "go-w", work / "venv")
-        shutil.copy(ROOT / "deploy/dns-lexicon", work)
+        shutil.copy(ROOT / "deploy/package/dns-lexicon", work)
         key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", work / "key")
         names = ("-subj", "/CN=mock", "-addext", "subjectAltName=" + ",".join(f"DNS:{host}" for host in HOSTS))
         run("openssl", "req", "-x509", *key, *names, "-out", work / "roots", stderr=subprocess.PIPE)

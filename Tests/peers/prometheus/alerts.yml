@@ -1,5 +1,5 @@
-# `promtool test rules Tests/peers/prometheus/alerts.yml`: each alert of deploy/observe fires when it should, and then alone.
-rule_files: [../../../deploy/observe/alerts.yml]
+# `promtool test rules Tests/peers/prometheus/alerts.yml`: each alert of deploy/examples/observe fires when it should, and then alone.
+rule_files: [../../../deploy/examples/observe/alerts.yml]
 evaluation_interval: 1m
 
 tests:

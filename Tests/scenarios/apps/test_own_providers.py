@@ -228,7 +228,7 @@ class DNSProviders(ProviderCase):
         cls.names = cls.enterClassContext(PowerDNS(host, SECRET).serving(work, *zones))
         (work / "resolv.conf").write_text(f"nameserver {host}\n")
         cls.mount("--bind", work / "resolv.conf", "/etc/resolv.conf")
-        run("install", "-D", ROOT / "deploy/dns-lexicon", work / "lib/swarm/dns-lexicon")
+        run("install", "-D", ROOT / "deploy/package/dns-lexicon", work / "lib/swarm/dns-lexicon")
         cls.mount("-t", "overlay", "-o", f"lowerdir={work}/lib:/usr/local/lib", "overlay", "/usr/local/lib")
         settings = {"listenAddress": f"{host}:14000", "managementListenAddress": f"{host}:15000"}
         settings |= {"certificate": str(cls.pem), "privateKey": str(cls.pem)}

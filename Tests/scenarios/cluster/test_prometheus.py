@@ -13,7 +13,7 @@ from harness.apps import AppCase
 from harness.hosts import Background
 from harness.network_checks import SLEEPER
 
-OBSERVE = ROOT / "deploy/observe"
+OBSERVE = ROOT / "deploy/examples/observe"
 METRICS_PORT = 9323
 # Queries that may have no data: errors, dropped packets, and disk reads and writes.
 RARE = ['code=~"[45].*"', "swarm_overlay_dropped_total", "container_fs_reads", "container_fs_writes"]
@@ -93,7 +93,7 @@ class PrometheusScrapes(AppCase):
         self.execute("promtool", "test", "rules", ROOT / "Tests/peers/prometheus/alerts.yml")
 
     def test_bundled_settings_and_dashboard_queries_work(self) -> None:
-        """Uses `deploy/observe` unchanged, except for paths and the scrape interval."""
+        """Uses `deploy/examples/observe` unchanged, except for paths and the scrape interval."""
         self.kill("n1")
         # Another program holds the metrics port at first; the node must work anyway.
         other = self.background("n1", PYTHON, "-m", "http.server", "-d", self.folder, METRICS_PORT)

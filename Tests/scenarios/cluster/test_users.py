@@ -35,9 +35,9 @@ def install(programs: Path) -> None:
     run("mount", "-t", "overlay", "-o", "lowerdir=/etc,upperdir=/mnt/upper,workdir=/mnt/overlay", "overlay", "/etc")
     for program in ("swarmd", "swarmctl", "container-init"):
         run("install", "-m", "755", programs / program, PREFIX / "bin")
-    run("install", "-m", "755", ROOT / "deploy/sshd-setup", PREFIX / "lib/swarm")
+    run("install", "-m", "755", ROOT / "deploy/package/sshd-setup", PREFIX / "lib/swarm")
     run("install", "-m", "644", SUPPORT / PEER.name, PEER)
-    run("systemd-sysusers", ROOT / "deploy/sysusers.conf")
+    run("systemd-sysusers", ROOT / "deploy/package/sysusers.conf")
     shutil.rmtree("/etc/ssh/sshd_config.d", ignore_errors=True)
     Path("/etc/ssh/sshd_config.d").mkdir()
     run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", SSH / "host_key")

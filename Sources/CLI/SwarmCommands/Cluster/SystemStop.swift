@@ -2,7 +2,7 @@ import ArgumentParser
 import DockerSchema
 import SwarmClient
 
-/// Run by systemd at shutdown, see `deploy/systemd/swarm-containers.service`.
+/// Run by systemd at shutdown, see `deploy/package/systemd/swarm-containers.service`.
 struct SystemStop: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop", abstract: "Stop all containers of this node before a shutdown",

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Telemetry
 
-/// The dashboard and alerts in `deploy/observe` query only metrics that exist.
+/// The dashboard and alerts in `deploy/examples/observe` query only metrics that exist.
 @Suite struct ObserveTests {
-    private static let folder = URL(fileURLWithPath: "deploy/observe").absoluteURL
+    private static let folder = URL(fileURLWithPath: "deploy/examples/observe").absoluteURL
 
     /// Returns all values of this key, at any depth.
     private static func texts(named key: String, in value: Any) -> [String] {

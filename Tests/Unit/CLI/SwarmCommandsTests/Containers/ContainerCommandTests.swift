@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    /// Optimized builds can behave differently from the one tested here; `deploy/demo.sh` counts the listed tasks with
+    /// Optimized builds can behave differently from the one tested here; `make demo` counts the listed tasks with
     /// them.
     @Test func theProcessesOfEachTaskOfAServiceAreListed() async throws {
         try await FakeEngine.serve { engine in

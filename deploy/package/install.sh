@@ -1,9 +1,9 @@
 #!/bin/bash
 # install.sh PROGRAMS ROOT PREFIX: installs the programs, systemd units, manual, man pages, completions, settings and
-# examples to PREFIX below the directory ROOT. `make install` and deploy/package.sh call it.
+# examples to PREFIX below the directory ROOT. `make install` and deploy/package/package.sh call it.
 # install.sh --remove ROOT PREFIX: removes them, except for the settings.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 # Debian's zsh has a separate directory for completions from packages.
 zsh_folder() { [ "$1" = /usr ] && echo share/zsh/vendor-completions || echo share/zsh/site-functions; }
@@ -35,7 +35,7 @@ install_folder() {
 
 if [ "$1" = --remove ]; then
     may_write "${2%/}$3/bin"
-    for unit in deploy/systemd/*.service; do rm -f "${2%/}$(system_folder "$3")/systemd/system/$(basename "$unit")"; done
+    for unit in deploy/package/systemd/*.service; do rm -f "${2%/}$(system_folder "$3")/systemd/system/$(basename "$unit")"; done
     (cd "${2%/}$(system_folder "$3")" && rm -f sysusers.d/swarmd.conf sysctl.d/{00,60}-swarmd.conf)
     rm -f "${2%/}/$(needrestart_file "$3")"
     cd "${2%/}$3"
@@ -53,7 +53,7 @@ programs=$1 root=${2%/} prefix=$3
 to=$root$prefix
 system=$root$(system_folder "$prefix")
 may_write "$to/bin"
-. deploy/target.sh
+. deploy/package/target.sh
 for program in swarmd swarmctl container-init; do
     [ -x "$programs/$program" ] || { echo "install.sh: $programs/$program is not there: make build" >&2; exit 1; }
     # Stripping is safe: Swift's metadata is in loaded sections, which strip keeps.
@@ -62,33 +62,32 @@ for program in swarmd swarmctl container-init; do
     # Replace atomically, because the program may be running.
     mv "$to/bin/$program.new" "$to/bin/$program"
 done
-for unit in deploy/systemd/*.service; do
+for unit in deploy/package/systemd/*.service; do
     install -d "$system/systemd/system"
     sed "s|@BIN@|$prefix/bin|" "$unit" >"$system/systemd/system/$(basename "$unit")"
 done
-install -D -m 644 deploy/sysusers.conf "$system/sysusers.d/swarmd.conf"
-install -D -m 755 deploy/sshd-setup "$to/lib/swarm/sshd-setup"
-install -D -m 755 deploy/dns-lexicon "$to/lib/swarm/dns-lexicon"
+install -D -m 644 deploy/package/sysusers.conf "$system/sysusers.d/swarmd.conf"
+install -D -m 755 deploy/package/sshd-setup "$to/lib/swarm/sshd-setup"
+install -D -m 755 deploy/package/dns-lexicon "$to/lib/swarm/dns-lexicon"
 # Later files win, so the prefix 00 lets any file of the administrator override this one.
-install -D -m 644 deploy/sysctl.conf "$system/sysctl.d/00-swarmd.conf"
+install -D -m 644 deploy/package/sysctl.conf "$system/sysctl.d/00-swarmd.conf"
 rm -f "$system/sysctl.d/60-swarmd.conf"
-install -D -m 644 deploy/needrestart.conf "$root/$(needrestart_file "$prefix")"
+install -D -m 644 deploy/package/needrestart.conf "$root/$(needrestart_file "$prefix")"
 doc=$to/share/doc/swarmd
 rm -rf "$doc/manual"
 install_folder docs "$doc/manual"
 install_folder deploy/examples "$doc/examples"
-install_folder deploy/observe "$doc/examples/observe"
 # Links between manual and examples follow the new names. Links to the rest of the source become plain text.
 find "$doc" -name '*.md' -exec sed -i -E -e 's|\.\./\.\./docs/|../manual/|g' -e 's|\.\./deploy/examples/|../examples/|g' \
     -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
 # Keep existing settings.
-[ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/swarmd.conf "$root/etc/swarm/swarmd.conf"
+[ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/package/swarmd.conf "$root/etc/swarm/swarmd.conf"
 
 help=$(mktemp -d)
 trap 'rm -rf "$help"' EXIT
 for program in swarmctl swarmd; do
     "${emulator[@]}" "$programs/$program" --experimental-dump-help >"$help/$program.json"
-    deploy/help.py "$help/$program.json" "$(programs_version)" "$help"
+    deploy/package/help.py "$help/$program.json" "$(programs_version)" "$help"
 done
 for page in "$help"/*.[18]; do
     install -d "$to/share/man/man${page##*.}"

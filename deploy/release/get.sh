@@ -3,7 +3,7 @@
 # Installs or upgrades swarmd @VERSION@, after it has verified the release's signature by the key
 # @FINGERPRINT@.
 set -eu
-# deploy/release.sh fills these in, and names the result install.sh.
+# deploy/release/release.sh fills these in, and names the result install.sh.
 version='@VERSION@' address='@ADDRESS@' key='@KEY@'
 connect_timeout_seconds=30 stall_timeout_seconds=60 apt_lock_timeout_seconds=300
 usage="usage: sh install.sh [--client] [ADDRESS]
@@ -113,7 +113,7 @@ install_archive() {
     echo "swarmd is installed. On a new machine, continue with \`swarmctl init\` or \`swarmctl join TOKEN\`."
 }
 
-. deploy/common.sh
+. deploy/package/common.sh
 
 main() {
     only_client=

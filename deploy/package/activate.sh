@@ -4,11 +4,11 @@
 # activate.sh check ROOT PREFIX PROGRAMS: fails if the cluster's versions forbid installing these programs.
 # Does nothing if ROOT is set (another machine or a package), if not run as root, or without systemd.
 set -eu
-cd "$(dirname "$0")/.."
-. deploy/common.sh
+cd "$(dirname "$0")/../.."
+. deploy/package/common.sh
 [ -z "$2" ] && [ "$(id -u)" = 0 ] && [ -d /run/systemd/system ] || exit 0
 program=$3/bin/swarmd
-units=(deploy/systemd/*.service)
+units=(deploy/package/systemd/*.service)
 units=("${units[@]##*/}")
 case $1 in
 check) check_version_step "$("$4/swarmctl" --version | sed 's/.* //')" ;;

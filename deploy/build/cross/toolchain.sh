@@ -12,8 +12,8 @@ set -euo pipefail
 mkdir -p "$1"
 folder=$(realpath "$1")
 root=$folder/root downloads=$folder/apt
-cd "$(dirname "$0")/../.."
-. deploy/cross/debian.sh
+cd "$(dirname "$0")/../../.."
+. deploy/build/cross/debian.sh
 
 fail() {
     echo "toolchain.sh: $*" >&2

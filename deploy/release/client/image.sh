@@ -3,8 +3,8 @@
 # are those of the Debian that the programs were linked against, so it needs no registry and no container engine.
 set -euo pipefail
 programs=$(realpath "$1") folder=$(realpath "$2")
-cd "$(dirname "$0")/../.."
-. deploy/target.sh
+cd "$(dirname "$0")/../../.."
+. deploy/package/target.sh
 export LC_ALL=C
 umask 022
 version=${PACKAGE_VERSION:-$(programs_version)}
@@ -33,7 +33,7 @@ add_libraries "$root/usr/bin/swarmctl"
 add /usr/bin/ssh
 add /bin/busybox
 for name in $("${emulator[@]}" "$root/bin/busybox" --list | grep -vx busybox); do ln -s busybox "$root/bin/$name"; done
-install deploy/client/entrypoint.sh "$root/usr/bin/entrypoint"
+install deploy/release/client/entrypoint.sh "$root/usr/bin/entrypoint"
 echo 'root:x:0:0:root:/root:/bin/sh' >"$root/etc/passwd"
 echo 'root:x:0:' >"$root/etc/group"
 # ssh adds new hosts to the first file, which is in the volume with the contexts.
@@ -43,7 +43,7 @@ awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certific
 install -m 644 LICENSE "$root/usr/share/doc/copyright"
 libssl=libssl3
 [ ! -e /usr/share/doc/libssl3t64 ] || libssl=libssl3t64
-deploy/notices.sh "$programs" busybox-static ca-certificates libcom-err2 libkeyutils1 libkrb5-3 libpcre2-8-0 libselinux1 $libssl \
+deploy/package/notices.sh "$programs" busybox-static ca-certificates libcom-err2 libkeyutils1 libkrb5-3 libpcre2-8-0 libselinux1 $libssl \
     openssh-client | gzip -9n >"$root/usr/share/doc/notices.gz"
 
 cd "$work"

@@ -6,7 +6,7 @@
 # They read RELEASE_TAG and GITHUB_REPOSITORY. The first two also read RELEASE_KEY, and RELEASE_KEY_PASSPHRASE if it has one.
 set -euo pipefail
 export LC_ALL=C
-root=$(realpath "$(dirname "$0")/..")
+root=$(realpath "$(dirname "$0")/../..")
 
 fail() {
     echo "github.sh: $*" >&2
@@ -62,7 +62,7 @@ sign() { # sign FILES FOLDER
         compgen -G "${source}swarmd_${version}_*.deb" >/dev/null || fail "$source has no package of version $version: make release-files"
     done
     import_key
-    "$root/deploy/release.sh" "${sources[0]}" "$2" "$fingerprint" "${sources[@]:1}"
+    "$root/deploy/release/release.sh" "${sources[0]}" "$2" "$fingerprint" "${sources[@]:1}"
 }
 
 # The release stays a draft until it has all of its files, so users never see a part of it.

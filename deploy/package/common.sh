@@ -1,5 +1,5 @@
-# POSIX sh functions shared by activate.sh, the package's maintainer scripts and get.sh. deploy/package.sh and
-# deploy/release.sh inline them.
+# POSIX sh functions shared by activate.sh, the package's maintainer scripts and get.sh. deploy/package/package.sh and
+# deploy/release/release.sh inline them.
 
 # unit_file: prints the unit file in effect for swarmd.service, if any. Asks systemd first, if it is running.
 unit_file() {

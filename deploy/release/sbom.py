@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 Component = dict[str, Any]
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 # Our modules that contain the scripts or headers of Debian's packages.
 EMBEDDED = {"DashboardPage": ["node-xterm", "libjs-codemirror"], "CToml": ["libtomlplusplus-dev"]}
 # Modules of Swift packages that are copies of other projects: the project, and a file and pattern for its version.

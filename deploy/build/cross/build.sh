@@ -2,7 +2,7 @@
 # build.sh: builds the three programs for ARM64 into .build/arm64, on an x86-64 machine. It continues after an
 # interruption, and other builds wait for it. `make package ARCH=arm64` calls it.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
 fail() {
     echo "build.sh: $*" >&2
@@ -16,14 +16,14 @@ cache=$(deploy/build/cache-folder.sh)
 exec 9>>"$cache/lock"
 flock --nonblock 9 || { echo "waiting for another build" >&2 && flock 9; }
 root=$cache/arm64/toolchain/root mirror=$cache/arm64/swarm
-deploy/cross/toolchain.sh "$cache/arm64/toolchain"
+deploy/build/cross/toolchain.sh "$cache/arm64/toolchain"
 
 # Unchanged files keep their times, by which SwiftPM decides what to compile.
 copy() { rsync --recursive --copy-links --executability --checksum --delete --mkpath "$@"; }
 # Package.swift makes imports public for this build, and the compiler then refuses a mix with narrower ones.
 copy Sources "$cache/arm64/"
 find "$cache/arm64/Sources" -name '*.swift' -exec sed -Ei 's/^(package|internal) import /import /' {} +
-copy Package.swift "$cache/arm64/Sources" deploy/cross "$mirror/"
+copy Package.swift "$cache/arm64/Sources" deploy/build/cross "$mirror/"
 # Only version 5 of xterm.js has the add-on.
 copy --ignore-missing-args /usr/share/nodejs/xterm{,-addon-canvas} "$root/usr/share/nodejs/"
 copy /usr/share/javascript/codemirror "$root/usr/share/javascript/"

@@ -4,7 +4,7 @@ set -eu
 programs=$(cd "$1" && pwd)
 dir=${LAB_DIR:-/run/swarm-demo}
 export PATH=$programs:$PATH
-here=$(cd "$(dirname "$0")" && pwd)
+example=$(cd "$(dirname "$0")/../examples/web" && pwd)
 
 say() { printf '\n\033[1m$ %s\033[0m\n' "$*"; }
 run() { say "$*"; "$@"; }
@@ -31,14 +31,14 @@ on n1 swarmctl node ls
 
 # Build a small image locally, because the machine may be offline. The cluster itself is its registry.
 work=$(mktemp -d)
-"$here/examples/web/image.sh" "$work"
+"$example/image.sh" "$work"
 on n1 swarmctl image import "$work/web.tar" web:1
 on n1 swarmctl image tag web:1 web:2
 for version in 1 2; do on n1 swarmctl image push "web:$version"; done
 
 # The stack gets the name of its folder.
 mkdir "$work/shop"
-cp "$here"/examples/web/{compose.yml,greeting.txt} "$work/shop"
+cp "$example"/{compose.yml,greeting.txt} "$work/shop"
 cd "$work/shop"
 on n1 swarmctl stack deploy -c compose.yml
 on n2 swarmctl service scale web=5
@@ -47,7 +47,7 @@ listed=$(swarmctl lab exec --dir "$dir" n2 -- swarmctl top shop_web | grep -c '^
 [ "$listed" = 5 ] || { echo "swarmctl top shop_web lists $listed of 5 tasks"; exit 1; }
 
 say "requests from outside to the published port of every node, while version 2 is rolled out"
-swarmctl lab exec --dir "$dir" outside -- python3 "$here/examples/web/requests.py" \
+swarmctl lab exec --dir "$dir" outside -- python3 "$example/requests.py" \
     10.213.47.11,10.213.47.12,10.213.47.13 8080 14 >"$work/outside" 2>&1 &
 load=$!
 on n2 env VERSION=2 swarmctl stack deploy -c compose.yml

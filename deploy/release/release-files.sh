@@ -16,14 +16,14 @@ fail() {
 [ $# = 2 ] || fail "usage: release-files.sh PROGRAMS FOLDER"
 mkdir -p "$2"
 programs=$(realpath --no-symlinks "$1") folder=$(realpath "$2")
-cd "$(dirname "$0")/.."
-. deploy/target.sh
+cd "$(dirname "$0")/../.."
+. deploy/package/target.sh
 version=${PACKAGE_VERSION:-$(programs_version)}
 [ "${RELEASE_TAG:-v$version}" = "v$version" ] || fail "the tag is $RELEASE_TAG, but the programs have version $version: tag this commit v$version"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-deploy/package.sh "$programs" "$work/files" >/dev/null
+deploy/package/package.sh "$programs" "$work/files" >/dev/null
 tar -C "$work" -xzf "$work"/files/*.tar.gz usr/local/bin usr/local/lib/swarm
 headers=$(objdump -p "$work"/usr/local/{bin/*,lib/swarm/*.so.*})
 others=$(sed -n 's/^ *NEEDED *//p' <<<"$headers" | sort -u | grep -Ev "$allowed_libraries" || true)
@@ -32,6 +32,6 @@ glibc=$(grep -o 'GLIBC_2\.[0-9]*' <<<"$headers" | sort -uV | tail -n 1)
 dpkg --compare-versions "${glibc#GLIBC_}" le $newest_glibc ||
     fail "the programs need glibc ${glibc#GLIBC_}, and the manual promises $newest_glibc: build them on Debian 12"
 
-deploy/client/image.sh "$programs" "$work/files"
-deploy/sbom.py "$programs" "$version" "$sysroot" >"$work/files/swarm-$version-$machine.cdx.json"
+deploy/release/client/image.sh "$programs" "$work/files"
+deploy/release/sbom.py "$programs" "$version" "$sysroot" >"$work/files/swarm-$version-$machine.cdx.json"
 mv "$work"/files/* "$folder/"

@@ -2,7 +2,7 @@
 # notices.sh PROGRAMS [PACKAGE...]: prints the licences and notices of everything that the programs contain or that the
 # archive ships, and of these further packages of Debian.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 export LC_ALL=C
 
 fail() {

@@ -14,7 +14,7 @@ fail() {
 
 [ $# -ge 3 ] || fail "usage: release.sh PROGRAMS FOLDER KEY [PROGRAMS...]"
 folder=$2 key=$3 address=${RELEASE_URL:-}
-deploy=$(realpath "$(dirname "$0")")
+deploy=$(realpath "$(dirname "$0")/..")
 [[ $address =~ ^(https?://[][A-Za-z0-9._~:/%+-]+)?$ ]] ||
     fail "RELEASE_URL must be the http:// or https:// address of a folder, without a login or a query"
 [ ! -e "$folder" ] || fail "$folder exists, and a release is never overwritten: remove it, or choose another folder"
@@ -31,7 +31,7 @@ for programs in "$1" "${@:4}"; do
     if compgen -G "$programs/*.deb" >/dev/null; then
         cp "$programs"/*.{deb,tar.gz,tgz,cdx.json} "$work/"
     else
-        "$deploy/release-files.sh" "$programs" "$work"
+        "$deploy/release/release-files.sh" "$programs" "$work"
     fi
 done
 field() { for package in "$work"/*.deb; do dpkg-deb --field "$package" "$1"; done | sort -u | paste -sd ' '; }
@@ -45,7 +45,7 @@ version=$(field Version) architectures=$(field Architecture)
     gpg --batch --export "$fingerprint" >swarm-keyring.gpg
     public_key=$(gpg --batch --export-options export-minimal --export "$fingerprint" | base64 -w 0)
     sed -e "s|@VERSION@|$version|; s|@ADDRESS@|$address|; s|@FINGERPRINT@|$fingerprint|; s|@KEY@|$public_key|" \
-        -e "/^\. deploy\/common.sh$/{r $deploy/common.sh" -e 'd}' "$deploy/get.sh" >install.sh
+        -e "/^\. deploy\/package\/common.sh$/{r $deploy/package/common.sh" -e 'd}' "$deploy/release/get.sh" >install.sh
     sha256sum -- *.deb *.tar.gz *.tgz *.cdx.json install.sh >SHA256SUMS
     sign --armor --detach-sign --output SHA256SUMS.asc SHA256SUMS
 

@@ -4,7 +4,7 @@
 # Without git's history they are the time of the newest input.
 # `make package` calls it.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 programs=$(realpath "$1")
 mkdir -p "$2"
 folder=$(realpath "$2")
@@ -14,7 +14,7 @@ inputs=(Sources Protocols Package.swift deploy docs)
 : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct -- "${inputs[@]}" 2>/dev/null || true)}"
 : "${SOURCE_DATE_EPOCH:=$(find "${inputs[@]}" -type f -printf '%Ts\n' | sort -n | tail -n 1)}"
 export SOURCE_DATE_EPOCH
-. deploy/target.sh
+. deploy/package/target.sh
 version=${PACKAGE_VERSION:-$(programs_version)}
 architecture=$(debian_architecture)
 work=$(mktemp -d)
@@ -51,7 +51,7 @@ libraries() {
     echo "libc6 (>= $(objdump -p "$programs/swarmd" "$programs/swarmctl" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1 | sed 's/GLIBC_//'))"
 }
 
-deploy/notices.sh "$programs" | gzip -9n >"$work/notices.gz"
+deploy/package/notices.sh "$programs" | gzip -9n >"$work/notices.gz"
 add_notices() { # add_notices PREFIX
     install -D -m 644 LICENSE "$1/share/doc/swarmd/copyright"
     install -m 644 "$work/notices.gz" "$1/share/doc/swarmd/"
@@ -60,7 +60,7 @@ add_notices() { # add_notices PREFIX
 # --- the Debian package, named swarmd because Debian's `swarm` is a bioinformatics tool -------------------------------
 
 root=$work/root
-deploy/install.sh "$programs" "$root" /usr
+deploy/package/install.sh "$programs" "$root" /usr
 add_notices "$root/usr"
 gzip -9n <CHANGELOG.md >"$root/usr/share/doc/swarmd/changelog.gz"
 # postinst copies this file to /etc/swarm if there are no settings yet.
@@ -72,8 +72,8 @@ mv "$root/usr/lib/sysctl.d/00-swarmd.conf" "$root/usr/share/swarmd/sysctl.conf"
 rmdir "$root/usr/lib/sysctl.d"
 mkdir "$root/DEBIAN"
 for script in preinst postinst postrm prerm; do
-    sed -e "s|@VERSION@|$version|" -e '/^\. deploy\/common.sh$/{r deploy/common.sh' -e 'd}' \
-        "deploy/debian/$script" >"$root/DEBIAN/$script"
+    sed -e "s|@VERSION@|$version|" -e '/^\. deploy\/package\/common.sh$/{r deploy/package/common.sh' -e 'd}' \
+        "deploy/package/debian/$script" >"$root/DEBIAN/$script"
     chmod 755 "$root/DEBIAN/$script"
 done
 (cd "$root" && find etc -type f | sort | sed 's|^|/|') >"$root/DEBIAN/conffiles"
@@ -102,7 +102,7 @@ dpkg-deb --root-owner-group --threads-max=1 "-Z${PACKAGE_COMPRESSION:-xz}" -z1 -
 # --- the archive: to be unpacked at / ----------------------------------------------------------------------------------
 
 tree=$work/tree
-deploy/install.sh "$programs" "$tree" /usr/local
+deploy/package/install.sh "$programs" "$tree" /usr/local
 add_notices "$tree/usr/local"
 # Debian has no static libisal, and other systems often none at all. swarmd looks for it in ../lib/swarm.
 libdir=${sysroot:+$sysroot/usr/lib/$machine-linux-gnu}
