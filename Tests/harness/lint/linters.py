@@ -124,10 +124,11 @@ def mypy(files: list[Path]) -> bool:
 def eslint(files: list[Path]) -> bool:
     def check(path: Path) -> bool:
         is_for_node = path.suffix in (".mjs", ".cjs") or interpreted_as(path)
+        is_module = path.suffix == ".mjs" or path.parts[0] == "Sources"
         options = [
             "--no-eslintrc", "--no-ignore", "--max-warnings=0", "--config=Tests/harness/lint/eslint.json",
             f"--env={'node' if is_for_node else 'browser'}", "--stdin", f"--stdin-filename={path}",
-            f"--parser-options=sourceType:{'module' if path.suffix == '.mjs' else 'script'}"]
+            f"--parser-options=sourceType:{'module' if is_module else 'script'}"]
         text = path.read_text()
         if path.parts[0] == "Tests" and not is_for_node:
             # browser.py wraps the tests' scripts like this, so they may await and return at the top level.

@@ -1,5 +1,6 @@
 // The clicks of scenarios/apps/test_apps.py.
-/* global all, composeText, given, post, press, see, shootSizes, text, type, until */
+/* global all, composeText, given, press, see, shootSizes, text, type, until */
+const {post} = await import("./requests.js");
 await press("Apps");
 await see(".gallery", "<b id=markup>");
 await shootSizes(`${given.pictures}/apps`);

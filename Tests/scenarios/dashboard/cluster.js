@@ -1,5 +1,7 @@
 // The clicks of scenarios/cluster/test_dashboard_cluster.py, which names one of the stories. It follows user.js.
-/* global all, composeText, confirmWith, enter, given, lookSoon, mustFit, pause, press, say, see, text, type, until */
+/* global all, composeText, confirmWith, enter, given, mustFit, pause, press, see, text, type, until */
+const {say} = await import("./elements.js");
+const {lookSoon} = await import("./page.js");
 const stories = {
   async service() {
     await see("#summary", "Nodes up: 1 of 1; services: 1");

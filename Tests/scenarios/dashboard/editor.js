@@ -1,5 +1,6 @@
 // The clicks of scenarios/cluster/test_dashboard_editor.py, which names one of the stories.
-/* global all, composeText, confirmWith, devTools, given, post, press, see, shootSizes, text, type, until */
+/* global all, composeText, confirmWith, devTools, given, press, see, shootSizes, text, type, until */
+const {post} = await import("./requests.js");
 const {stack} = given;
 const strike = (key, windowsVirtualKeyCode) => devTools("Input.dispatchKeyEvent", {type: "rawKeyDown", key, windowsVirtualKeyCode});
 const paste = value => devTools("Input.insertText", {text: value});

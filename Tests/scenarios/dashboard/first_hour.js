@@ -1,5 +1,6 @@
 // The clicks of scenarios/cluster/test_dashboard_first_hour.py, which names one of the stories.
-/* global all, composeText, confirmWith, devTools, given, openTab, post, press, see, shootSizes, text, type, until */
+/* global all, composeText, confirmWith, devTools, given, openTab, press, see, shootSizes, type, until */
+const {post} = await import("./requests.js");
 const editor = () => until("the editor", () => all("form.editor .CodeMirror")[0]?.CodeMirror);
 const shoot = name => shootSizes(`${given.pictures}/first-hour-${name}`);
 

@@ -1,5 +1,6 @@
 // The clicks of LoginPages in scenarios/cluster/test_dashboard_enabled.py, which names one of the stories.
-/* global all, given, post, press, see, shootSizes, type, until */
+/* global all, given, press, see, shootSizes, type, until */
+const {post} = await import("./requests.js");
 const stories = {
   async welcome() {
     await until("the name", () => all("#welcome [name=user]")[0].value === "ada");

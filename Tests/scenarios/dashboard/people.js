@@ -136,7 +136,7 @@ const roles = {
   },
   // The page reloads itself when its login ends, which would end this script.
   async removed() {
-    window.askPassword = () => {};
+    window.navigation.onnavigate = event => { if (event.navigationType === "reload") event.preventDefault(); };
     await until("the login", () => all("#redeem [name=ticket]")[0].value === "");
     await until("the end of the login", async () => (await fetch("cluster", {headers: {"X-Page-Key": localStorage.pageKey}})).status === 401);
   },

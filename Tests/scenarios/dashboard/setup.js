@@ -1,5 +1,7 @@
 // The clicks of scenarios/cluster/test_dashboard_setup.py, which names one of the stories.
-/* global all, confirmWith, devTools, element, given, post, press, see, shootSizes, text, type, until */
+/* global all, confirmWith, devTools, given, press, see, shootSizes, text, type, until */
+const {element} = await import("./elements.js");
+const {post} = await import("./requests.js");
 const fill = async values => { for (const [name, value] of Object.entries(values)) await type(`[name=${name}]`, value); };
 const typePassword = password => type("[autocomplete=current-password]", password);
 const saveDownloadsIn = downloadPath => devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath});

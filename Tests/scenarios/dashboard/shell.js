@@ -1,5 +1,6 @@
 // Uses a shell in the task of `given.service`, and returns the major version of xterm.js. It follows user.js.
-/* global all, devTools, enter, faults, given, loadLibrary, pause, press, see, until */
+/* global all, devTools, enter, faults, given, pause, press, see, until */
+const {loadLibrary} = await import("./editor.js");
 console.error = (...words) => faults.push(words.join(" "));
 
 // The screen is a canvas, so its text comes from the page's terminal object.

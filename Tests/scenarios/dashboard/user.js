@@ -4,6 +4,8 @@ addEventListener("error", event => faults.push(event.message));
 addEventListener("unhandledrejection", event => faults.push(String(event.reason)));
 addEventListener("securitypolicyviolation", event => faults.push(`CSP: ${event.violatedDirective}`));
 
+const pause = milliseconds => new Promise(resolve => setTimeout(resolve, milliseconds));
+
 async function until(what, look, seconds = 30) {
   for (const end = Date.now() + seconds * 1000; Date.now() < end && !faults.length; await pause(50)) {
     const found = await look();

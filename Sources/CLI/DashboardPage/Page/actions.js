@@ -1,9 +1,13 @@
 // Changes to the cluster. Each asks first, with what it costs and the command that does the same.
-"use strict";
+import {box, button, command, commandLine, count, element, put, say} from "./elements.js";
+import {look} from "./page.js";
+import {post, read} from "./requests.js";
+import {isJob} from "./services.js";
+
 const silentMilliseconds = 1000;
 
 // Opens a modal dialog, and removes it when it closes.
-function dialog(title, className, ...children) {
+export function dialog(title, className, ...children) {
   const node = element("dialog", {className, ariaLabel: title}, element("h2", {}, title), ...children);
   node.addEventListener("close", () => node.remove());
   document.body.append(node);
@@ -14,7 +18,7 @@ function dialog(title, className, ...children) {
 // `inputs` are [label, element] pairs or other parts of the form. `cost`, `same` and `wish` get the values of its enabled
 // fields by name. Instead of `cost`, `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the
 // answer into a notice and its mood, and `done` gets the answer too.
-function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds,
+export function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds,
   outcome = warnings => [warnings.join("\n"), "busy"]}) {
   const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
   const problem = element("p", {role: "alert"});
@@ -61,7 +65,7 @@ function act({title, verb, path, same, inputs = [], cost, asksCost, wish = value
   });
 }
 
-function scale(service) {
+export function scale(service) {
   const input = element("input", {name: "replicas", type: "number", min: 0, required: true, value: service.Scale});
   act({
     title: `Scale ${service.Name}`, verb: "Scale", path: `services/${service.ID}/scale`, inputs: [["Tasks", input]],
@@ -76,7 +80,7 @@ function scale(service) {
   });
 }
 
-function updateImage(service) {
+export function updateImage(service) {
   act({
     title: `Update ${service.Name}`, verb: "Update", path: `services/${service.ID}/image`,
     inputs: [["Image", element("input", {name: "image", required: true, spellcheck: false, value: service.Image})]],
@@ -87,13 +91,13 @@ function updateImage(service) {
   });
 }
 
-const restart = service => act({
+export const restart = service => act({
   title: `Restart ${service.Name}`, verb: "Restart", path: `services/${service.ID}/restart`,
   same: () => command("service", "update", "--force", service.Name),
   cost: () => `All tasks are replaced. ${service.Pace}`,
 });
 
-const rollBack = service => act({
+export const rollBack = service => act({
   title: `Roll back ${service.Name}`, verb: "Roll back", path: `services/${service.ID}/rollback`,
   same: () => command("service", "rollback", service.Name),
   cost: () => `The service returns to what it was before its last update, with the image ${service.Former}. `
@@ -101,19 +105,19 @@ const rollBack = service => act({
     + (service.UpdateState?.startsWith("rollback") ? " That update was itself a rollback: the version that it took back returns." : ""),
 });
 
-const promote = service => act({
+export const promote = service => act({
   title: `Promote the canary of ${service.Name}`, verb: "Promote", path: `services/${service.ID}/promote`,
   same: () => command("service", "promote", service.Name),
   cost: () => `All other tasks are replaced with the canary's version. ${service.Pace}`,
 });
 
-const drain = node => act({
+export const drain = node => act({
   title: `Drain ${node.Hostname}`, verb: "Drain", path: `nodes/${node.ID}/availability`, isHarmful: true,
   same: () => command("node", "drain", node.Hostname), wish: () => ({availability: "drain"}),
   asksCost: async () => (await read(`nodes/${node.ID}/drain`)).join("\n\n"),
 });
 
-const activate = node => act({
+export const activate = node => act({
   title: `Activate ${node.Hostname}`, verb: "Activate", path: `nodes/${node.ID}/availability`,
   same: () => command("node", "activate", node.Hostname), wish: () => ({availability: "active"}),
   cost: () => "The node takes tasks again. Those that run elsewhere stay there.",

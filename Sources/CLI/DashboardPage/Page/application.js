@@ -1,12 +1,20 @@
 // The view of a stack, which has tabs, and its first tab.
-/* global historyTab, address, button, curves, dataTab, deploymentsTab, element, heading, link, logs, maintenance, mayDeploy,
-   onlyIf, put, read, removeStack, repeat, section, serviceTable, siteLinks, sourcePart, stackAddress, storySeconds, troubles,
-   act, command, imagesTab, variablesTab */
-/* exported addressList, stackView */
-"use strict";
+import {act} from "./actions.js";
+import {curves} from "./curves.js";
+import {dataTab} from "./data.js";
+import {button, command, element, heading, link, put, section} from "./elements.js";
+import {deploymentsTab, historyTab, removeStack, siteLinks, sourcePart, storySeconds} from "./history.js";
+import {imagesTab} from "./images.js";
+import {logs} from "./logs.js";
+import {maintenance} from "./maintenance.js";
+import {troubles} from "./overview.js";
+import {address, read, repeat} from "./requests.js";
+import {mayDeploy, onlyIf} from "./rights.js";
+import {serviceTable, stackAddress} from "./services.js";
+import {variablesTab} from "./variables.js";
 
 // The host names of the front door as links, and the published ports.
-function addressList(urls, services) {
+export function addressList(urls, services) {
   const ports = services.flatMap(row => (row.Ports ?? "").split(",").flatMap(port => {
     const [, number, protocol] = port.match(/^\s*(?:\*:)?(.+)->.*\/(\w+)/) ?? [];
     return number ? [`Port ${number}${protocol === "tcp" ? "" : `/${protocol}`} → ${row.Name}`] : [];
@@ -72,7 +80,7 @@ const startStack = name => act({
   cost: () => "Its tasks start again. Finished jobs and x-pre-deploy do not run again.",
 });
 
-function stackView(closed, name) {
+export function stackView(closed, name) {
   // All tabs share this. `story` is the server's answer about the stack's source and past, once it has arrived.
   const stack = {name, services: [], troubles: [], story: null, refresh};
   const tabs = stackTabs(name), list = tabList(name, tabs), panel = element("div", {id: "panel", role: "tabpanel", tabIndex: 0});

@@ -1,11 +1,14 @@
 // The gallery of applications. A catalogue's texts are a stranger's, and its logos are not shown.
-/* global box, command, commandLine, deploysAny, element, heading, link, openEditor, plainInput, post, put, say */
-/* exported appsView */
-"use strict";
+import {openEditor} from "./editor.js";
+import {box, command, commandLine, element, heading, link, put, say} from "./elements.js";
+import {plainInput} from "./people.js";
+import {post} from "./requests.js";
+import {deploysAny} from "./rights.js";
+
 // The first request fetches the catalogue.
 const catalogueSeconds = 600;
 
-function appsView(closed, id) {
+export function appsView(closed, id) {
   if (!deploysAny()) return {parts: [heading("Not allowed"), element("p", {}, "This page is for those who may deploy.")]};
   const state = element("p", {role: "status"}, "Reading the catalogue…");
   const tell = (text, mood = "faint") => { put(state, text); state.className = mood; };

@@ -1,5 +1,7 @@
 // The curves of the last hour or day, as small SVG charts.
-"use strict";
+import {box, button, clock, element, match, put, section} from "./elements.js";
+import {address, changeSeconds, read, repeat} from "./requests.js";
+
 const curveSeconds = 15, curveWidth = 600, curveHeight = 100, leastPoints = 12, shownHosts = 8;
 // The span is the same in all views.
 let curveSpan = "hour";
@@ -12,7 +14,7 @@ function shape(name, attributes) {
 
 const rounded = value => String(Number(value.toPrecision(value < 1 ? 2 : 3)));
 
-function scaled(value, base, units) {
+export function scaled(value, base, units) {
   const power = Math.max(0, Math.min(units.length - 1, Math.floor(Math.log(value * base / 999.5) / Math.log(base))));
   return `${power ? rounded(value / base ** power) : Math.round(value)} ${units[power]}`;
 }
@@ -106,7 +108,7 @@ function chartsOf(data) {
 }
 
 // The section with the curves of a subject: `{}` for the cluster, or a `stack`, `node`, `service` or `task`.
-function curves(subject, closed) {
+export function curves(subject, closed) {
   const rows = [box("charts"), box("charts hosts")], gaps = element("p", {className: "faint"});
   const spans = ["hour", "day"].map(span => Object.assign(button(`Last ${span}`, () => {
     curveSpan = span;

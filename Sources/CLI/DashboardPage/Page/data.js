@@ -1,15 +1,20 @@
 // A stack's tab for its volumes, folders and backups. Only administrators see and make backups.
-/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, link, longField, onlyIf,
-   post, put, read, rowButton, scaled, section, table */
-/* exported dataTab */
-"use strict";
-const shownBackups = 20, backupSeconds = 6 * 3600;
+import {act} from "./actions.js";
+import {scaled} from "./curves.js";
+import {
+  box, button, clock, command, commandLine, element, field, link, longField, put, rowButton, section, table,
+} from "./elements.js";
+import {address, changeSeconds, post, read} from "./requests.js";
+import {isAdmin, onlyIf} from "./rights.js";
+
+export const backupSeconds = 6 * 3600;
+const shownBackups = 20;
 
 const isFolder = item => item.name.startsWith("/");
 const placeOf = item => `${item.nodeID}/${item.name}`;
 const shortBackup = id => id.slice(0, 8);
 // An image's volume has 64 digits as its name.
-const shortVolume = name => name.replace(/^([\da-f]{12})[\da-f]{52}$/, "$1…");
+export const shortVolume = name => name.replace(/^([\da-f]{12})[\da-f]{52}$/, "$1…");
 
 function backUp(item, repositories, done) {
   const choice = element("select", {name: "repository"}, ...repositories.map(name => element("option", {value: name}, name)));
@@ -55,7 +60,7 @@ const backupTable = restore => table([
   {title: "", parts: row => [rowButton("Restore stack", shortBackup(row.ID), () => restore(row.ID))]},
 ], "No backups were found.", row => row.Repository + row.ID);
 
-function dataTab({name}, closed) {
+export function dataTab({name}, closed) {
   // `backups` are newest first, and null until all repositories have been read.
   let data = null, backups = null, reading = null;
   // A volume may have moved since a backup, so the node counts only among namesakes.

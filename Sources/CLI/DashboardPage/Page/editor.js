@@ -1,13 +1,14 @@
 // The parts of the editor: a stack's files in CodeMirror, fields for their variables, and the form that adds a domain.
-/* global CodeMirror, box, button, element, match, post, put, rowButton */
-/* exported domainFields, fileEditor, loadLibrary, openEditor, takeOfferedDraft, variableFields */
-"use strict";
+import {box, button, element, match, put, rowButton} from "./elements.js";
+import {post} from "./requests.js";
+
 const exampleStack = "Paste a compose file, such as:\n\nservices:\n  web:\n    image: nginx\n    x-http: shop.example.com";
 const passwordBytes = 16, loadedLibraries = new Map();
 let offeredDraft = {};
 
 // Loads the script and the style sheet of an embedded library, once. `title` names its use in an error.
-function loadLibrary(library, title) {
+// The libraries are classic scripts, which add their names to `window`.
+export function loadLibrary(library, title) {
   const load = (name, properties) => new Promise((resolve, reject) => {
     const node = element(name, {...properties, onload: resolve, onerror() {
       node.remove();
@@ -24,12 +25,12 @@ function loadLibrary(library, title) {
 }
 
 // Opens the editor with a new stack: its `compose`, and optionally `name`, `files`, `variables`, `notes` and `isTemplate`.
-function openEditor(draft) {
+export function openEditor(draft) {
   offeredDraft = draft;
   location.hash = "#/deploy";
 }
 
-function takeOfferedDraft() {
+export function takeOfferedDraft() {
   const draft = offeredDraft;
   offeredDraft = {};
   return draft;
@@ -44,7 +45,7 @@ const editorInput = properties => element("input", {spellcheck: false, autocompl
 const modeOf = name => /\.ya?ml$/.test(name) ? "yaml" : /(^|\.)(env|ini|properties)$/.test(name) ? "properties" : "null";
 
 // One CodeMirror for all files of a stack. `open` fills it, once the library is loaded.
-function fileEditor(onChange) {
+export function fileEditor(onChange) {
   // Each file's `doc`, by name, with the `deployed` text if the stack certainly has one. The first is the compose file.
   const files = new Map(), removed = new Set();
   let mirror = null, shown = "", first = "", takesFiles = false, wanted = [], unmark = () => {};
@@ -96,7 +97,7 @@ function fileEditor(onChange) {
   }
   function create(name) {
     if (!name) return newName.focus();
-    if (!files.has(name)) files.set(name, {doc: CodeMirror.Doc("", modeOf(name))});
+    if (!files.has(name)) files.set(name, {doc: window.CodeMirror.Doc("", modeOf(name))});
     removed.delete(name);
     turnTo(name);
     mirror.focus();
@@ -114,10 +115,11 @@ function fileEditor(onChange) {
       for (const name of source.folders ?? []) deployedFolders.add(name);
       const others = Object.entries({...takesFiles && {".env": ""}, ...source.files}).sort(([a], [b]) => a < b ? -1 : 1);
       for (const [name, text] of [[first, source.compose ?? ""], ...others]) {
-        const doc = CodeMirror.Doc(text, name === first ? "yaml" : modeOf(name)), isKept = name === first || name in (source.files ?? {});
+        const doc = window.CodeMirror.Doc(text, name === first ? "yaml" : modeOf(name));
+        const isKept = name === first || name in (source.files ?? {});
         files.set(name, {doc, isKept, opened: doc.getValue(), deployed: isDeployed && isKept ? doc.getValue() : undefined});
       }
-      mirror = CodeMirror(place, {value: files.get(first).doc, lineNumbers: true, indentUnit: 2, tabSize: 2, extraKeys: {
+      mirror = window.CodeMirror(place, {value: files.get(first).doc, lineNumbers: true, indentUnit: 2, tabSize: 2, extraKeys: {
         Tab: () => mirror.execCommand(mirror.somethingSelected() ? "indentMore" : "insertSoftTab"), "Shift-Tab": "indentLess"}});
       // Tab moves the focus as usual after Escape, and until another key has been pressed here.
       let isLeaving = true;
@@ -177,7 +179,7 @@ function fileEditor(onChange) {
 const newPassword = () => [...crypto.getRandomValues(new Uint8Array(passwordBytes))].map(byte => byte.toString(16).padStart(2, "0")).join("");
 
 // A field for each variable of the text. Those that have a value or a default are folded away.
-function variableFields(given = {}) {
+export function variableFields(given = {}) {
   // Fields stay while their variable is missing from the text, so that an edit does not lose a password.
   const fields = new Map(), needed = box("variables"), optional = box("variables"), title = element("summary");
   const folded = element("details", {}, title, optional);
@@ -226,7 +228,7 @@ function variableFields(given = {}) {
 }
 
 // `text` returns the compose file for the server, which writes `x-http` into it.
-function domainFields(text, files) {
+export function domainFields(text, files) {
   const service = element("select", {name: "service"}), host = editorInput({name: "domain", placeholder: "shop.example.com", inputMode: "url"});
   const port = editorInput({name: "port", placeholder: "automatic", inputMode: "numeric"}), problem = element("p", {className: "bad", role: "alert"});
   async function addDomain() {

@@ -1,9 +1,16 @@
 // The list of stacks, and a stack's source, deployments, previews, revisions and activity.
-/* global act, addressList, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
-   followRepository, isAdmin, isTroubled, mayDeploy, onlyIf, problemMood, put, read, repeat, rowButton, section, serviceMood, stackAddress, table */
-/* exported stacksView, sourcePart, deploymentsTab, historyTab, removeStack */
-"use strict";
-const storySeconds = 5;
+import {act} from "./actions.js";
+import {addressList} from "./application.js";
+import {
+  box, button, clock, command, count, element, facts, field, heading, link, longField, put, rowButton, section, table,
+} from "./elements.js";
+import {read, repeat} from "./requests.js";
+import {isAdmin, mayDeploy, onlyIf} from "./rights.js";
+import {isTroubled, problemMood, serviceMood, stackAddress} from "./services.js";
+import {followRepository} from "./setup.js";
+import {deployLink} from "./stacks.js";
+
+export const storySeconds = 5;
 
 const sourceMoods = {deployed: "good", failed: "bad", unreachable: "bad"};
 const shortCommit = commit => commit?.slice(0, 12) ?? "";
@@ -11,9 +18,9 @@ const commitText = run => run && `${shortCommit(run.Commit)} ${run.Subject}`;
 // Anybody can write any name into a commit, so the user who pushed it is named too.
 const authorText = (committer, user) => !committer ? user : !user || user === "git" ? committer : `${committer} (${user})`;
 const sourceText = source => source && (source.PreviewOf ? `preview of ${source.PreviewOf}` : source.URL ?? "git push");
-const sourceMood = source =>
+export const sourceMood = source =>
   `state ${source.State === "deployed" && problemMood("stack", source.Stack) || sourceMoods[source.State] || "busy"}`;
-const stackColumn = {title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack};
+export const stackColumn = {title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack};
 const sourceColumns = [
   longField("Branch", "Branch"), {title: "Commit", isLong: true, text: row => commitText(row.Restored ?? row.Deployed)},
   {title: "Author", isLong: true, text: row => (row.Restored ?? row.Deployed)?.Author},
@@ -21,13 +28,13 @@ const sourceColumns = [
 ];
 const breaking = texts => texts.flatMap((text, index) => index ? [element("br"), text] : [text]);
 // A wildcard is no address that a browser can open.
-const siteLinks = texts => texts.filter(text => /^https?:\/\//.test(text)).map(text => text.includes("*") ? text : link(text, text));
+export const siteLinks = texts => texts.filter(text => /^https?:\/\//.test(text)).map(text => text.includes("*") ? text : link(text, text));
 const attemptTitles = {deploying: "Being deployed", failed: "Failed commit", held: "Held commit"};
 const foldedDigests = lines => lines.length ? [element("details", {className: "digests"},
   element("summary", {}, "Digests"), ...breaking(lines))] : [];
 const revisionChanges = row => [...breaking(row.changes), ...foldedDigests(row.exactChanges)];
 
-function stacksView(closed) {
+export function stacksView(closed) {
   const problem = element("p", {className: "bad"});
   const list = table([
     stackColumn,
@@ -62,7 +69,7 @@ function stacksView(closed) {
   };
 }
 
-const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
+export const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
 
 const rollBackStack = (name, revision, source, done) => act({
   title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done,
@@ -72,7 +79,7 @@ const rollBackStack = (name, revision, source, done) => act({
     ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),
 });
 
-const removeStack = (name, services, source) => act({
+export const removeStack = (name, services, source) => act({
   title: `Remove stack ${name}`, verb: "Remove", path: "stack/remove", isHarmful: true,
   same: () => command("stack", "rm", name), wish: () => ({name}), done: () => { location.hash = "#/stacks"; },
   cost: () => `This removes ${count(services, "service")}, the stack's networks, secrets and configs, and its history. Volumes stay.`
@@ -161,7 +168,7 @@ const activityTable = () => table([
 ], "");
 
 // The stack's git source with its state and its actions. It is hidden for other stacks.
-function sourcePart(stack) {
+export function sourcePart(stack) {
   const about = facts(), why = element("p", {className: "cost"}), drift = element("p", {className: "cost busy"});
   const [approve, retry, follow] = [["Approve", approveCommit], ["Deploy again", retryCommit], ["", toggleFollowing]]
     .map(([title, action]) => button(title, () => action(stack.name, stack.story.source, stack.refresh)));
@@ -185,7 +192,7 @@ function sourcePart(stack) {
   }});
 }
 
-function deploymentsTab(stack) {
+export function deploymentsTab(stack) {
   // The ID of the deployment that the user has chosen, if it is not the running or last one.
   let chosen = null;
   const choose = id => { chosen = id === stack.story.presentDeployment ? null : id; show(stack); details.focus(); };
@@ -217,7 +224,7 @@ function deploymentsTab(stack) {
   return {parts: [details, listPart, previewPart], show};
 }
 
-function historyTab(stack) {
+export function historyTab(stack) {
   const rollBack = number =>
     rollBackStack(stack.name, stack.story.revisions.find(row => row.number === number), stack.story.source, stack.refresh);
   const revisions = table([

@@ -1,8 +1,9 @@
 // A stack's tab for newer images. Registries are asked only at a click.
-/* global act, address, button, changeSeconds, clock, command, commandLine, element, isAdmin, link, mayDeploy, onlyIf, post, put,
-   read, repeat, rowButton, say, section, storySeconds, table */
-/* exported imagesTab */
-"use strict";
+import {act} from "./actions.js";
+import {button, clock, command, commandLine, element, link, put, rowButton, say, section, table} from "./elements.js";
+import {storySeconds} from "./history.js";
+import {address, changeSeconds, post, read, repeat} from "./requests.js";
+import {isAdmin, mayDeploy, onlyIf} from "./rights.js";
 
 const shortDigest = digest => digest?.split(":").pop().slice(0, 12);
 
@@ -31,7 +32,7 @@ const newerTags = row => [
   ...row.UncomparedBecause ? [`Cannot compare tags: ${row.UncomparedBecause}.`] : [],
 ].join(" · ");
 
-function imagesTab(stack, closed) {
+export function imagesTab(stack, closed) {
   // The answer of a click is not stored. It holds for each service until that runs another image.
   let asked = null, rows = [], backups = "";
   const {name} = stack, problem = element("p", {className: "bad"}), state = element("p", {className: "faint", role: "status"});

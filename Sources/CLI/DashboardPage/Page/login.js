@@ -1,16 +1,17 @@
 // The forms that log in: with a password, with a ticket, or by choosing a password at a one-time link.
-/* global ask, cluster, get, link, look, post, put, read, say, summarize, view */
-/* exported askPassword, greet */
-"use strict";
+import {get, link, put, say} from "./elements.js";
+import {cluster, look, summarize, view} from "./page.js";
+import {ask, post, read} from "./requests.js";
+
 const needsCode = 428;
 // The name under which password managers have saved the shared password.
 const sharedName = "swarm";
 let hasSharedPassword = false;
 
-const welcomeSecret = () => /^#welcome=(\w+)$/.exec(location.hash)?.[1];
+export const welcomeSecret = () => /^#welcome=(\w+)$/.exec(location.hash)?.[1];
 
 // Reloads when the login has expired, to clear the cluster's data from the page.
-async function askPassword() {
+export async function askPassword() {
   if (view?.hasDraft?.()) return summarize("The login has ended. Log in in another tab, or copy your text and reload.", "old");
   if (cluster) return location.reload();
   if (!get("login").hidden) return;
@@ -22,7 +23,7 @@ async function askPassword() {
   (hasSharedPassword ? password : user).focus();
 }
 
-async function greet() {
+export async function greet() {
   try {
     get("welcome").user.value = (await (await post("login", {link: welcomeSecret()})).json()).name;
     summarize("", "");

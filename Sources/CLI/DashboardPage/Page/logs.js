@@ -1,8 +1,11 @@
 // The log viewer: follows, searches and downloads the log of the cluster, a stack, a node, a service or a task.
-"use strict";
+import {box, button, clock, command, commandLine, element, paint, put, say, section, taskName} from "./elements.js";
+import {changeSeconds, follow, readLog} from "./requests.js";
+
 const shownLines = 2000, downloadedLines = 2000, lastLines = 5, typingMilliseconds = 300;
 
 // Strips a terminal's escape sequences, such as colours and titles. What a progress bar overwrites gets its own line.
+// eslint-disable-next-line no-control-regex
 const plain = text => (text ?? "").replace(/\x1b\[[\d;?]*[A-Za-z]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)|^\r|\r$/g, "").replaceAll("\r", "\n");
 
 // The first word that names a level decides, so that "INFO retrying after error" is no error.
@@ -38,7 +41,7 @@ async function download(query, name) {
 }
 
 // `subject` is as for `curves`. `words` are those of the command that prints the same log, if there is one.
-function logs(subject, name, closed, words) {
+export function logs(subject, name, closed, words) {
   const list = element("div", {className: "log", tabIndex: 0, role: "region", ariaLabel: `Log of ${name}`});
   const search = element("input", {type: "search", placeholder: "Search what the nodes have", ariaLabel: "Search the log"});
   const line = commandLine();
@@ -85,7 +88,7 @@ function logs(subject, name, closed, words) {
 }
 
 // The last lines of a failed task, whose `show(id)` fetches them once for each task.
-function lastWords() {
+export function lastWords() {
   const node = element("pre", {className: "last-words", ariaLabel: "The last lines of its log"});
   return Object.assign(node, {async show(task) {
     if (node.task === task) return;

@@ -1,7 +1,8 @@
 // A stack's maintenance: the button that starts it, and the banner while it lasts.
-/* global act, box, button, clock, command, element, mayDeploy, onlyIf, put, rowButton */
-/* exported maintenance */
-"use strict";
+import {act} from "./actions.js";
+import {box, button, clock, command, element, put, rowButton} from "./elements.js";
+import {mayDeploy, onlyIf} from "./rights.js";
+
 const networksIn = text => text.split(/[\s,]+/).filter(Boolean);
 
 function startMaintenance({name, story, refresh}) {
@@ -26,7 +27,7 @@ const endMaintenance = ({name, refresh}) => act({
   cost: () => "All visitors reach the application again.",
 });
 
-function maintenance(stack) {
+export function maintenance(stack) {
   const start = button("Maintenance", () => startMaintenance(stack)), text = element("span");
   const banner = box("card banner", element("p", {role: "status"}, element("strong", {}, "In maintenance"), text),
     ...onlyIf(mayDeploy(stack.name), () =>

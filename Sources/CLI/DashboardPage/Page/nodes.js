@@ -1,10 +1,20 @@
 // The views of nodes: all of them, and one with its tasks.
-"use strict";
+import {activate, drain} from "./actions.js";
+import {curves} from "./curves.js";
+import {button, facts, field, heading, longField, put, section, table} from "./elements.js";
+import {logs} from "./logs.js";
+import {troubles} from "./overview.js";
+import {moodOf, roleOf, taskAddress} from "./picture.js";
+import {read} from "./requests.js";
+import {deploysAny, isAdmin, onlyIf} from "./rights.js";
+import {stackAddress} from "./services.js";
+import {addMachine} from "./setup.js";
+
 const isActive = node => node.Availability === "Active";
 const availabilityVerb = node => isActive(node) ? "Drain" : "Activate";
 const changeAvailability = node => (isActive(node) ? drain : activate)(node);
 
-function nodesView() {
+export function nodesView() {
   const list = table([
     {title: "Node", isLong: true, text: row => row.Hostname, href: row => `#/nodes/${row.ID}`, mood: () => "name"},
     {title: "State", isLong: true, text: row => row.StatusText, mood: row => `state ${row.StatusText === "Ready" ? "good" : "bad"}`},
@@ -16,7 +26,7 @@ function nodesView() {
   return {parts: [heading("Nodes", ...onlyIf(isAdmin(), () => button("Add a machine", addMachine, "primary"))), list], show: cluster => list.show(cluster.nodes)};
 }
 
-function nodeView(closed, opened) {
+export function nodeView(closed, opened) {
   let node = opened;
   const action = button("", () => changeAvailability(node)), about = facts(), trouble = troubles();
   const list = table([

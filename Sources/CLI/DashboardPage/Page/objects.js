@@ -1,6 +1,10 @@
 // The views of volumes, networks, secrets, configs and images, with the services that use them.
-"use strict";
-const objectKinds = ["volumes", "networks", "secrets", "configs", "images"];
+import {act, dialog} from "./actions.js";
+import {box, button, command, commandLine, element, heading, link, put, say, table} from "./elements.js";
+import {ask, changeSeconds, read} from "./requests.js";
+import {deploysAny, isAdmin, mayDeploy} from "./rights.js";
+
+export const objectKinds = ["volumes", "networks", "secrets", "configs", "images"];
 
 function createObject(kind, noun, done) {
   act({
@@ -27,7 +31,7 @@ async function showConfig(item) {
     box("heading", commandLine(command("config", "inspect", "--pretty", item.name)), button("Close", () => node.close())));
 }
 
-function objectsView(kind) {
+export function objectsView(kind) {
   const noun = kind.slice(0, -1), place = box(""), gaps = element("p", {className: "faint"}), line = commandLine();
   const columnsOf = titles => [
     {title: "Name", isLong: true, text: item => item.name, mood: () => "name"},

@@ -1,11 +1,11 @@
 // The data that a service's waiting tasks can continue with.
-/* global box, commandLine, element, field, longField, read, section, table */
-/* exported dataOffers */
-"use strict";
+import {box, commandLine, element, field, longField, section, table} from "./elements.js";
+import {read} from "./requests.js";
+
 // Nodes measure volumes and managers read repositories for each answer.
 const offerMilliseconds = 15000;
 
-function dataOffers(service) {
+export function dataOffers(service) {
   const list = box("");
   let askedAt = -Infinity, shown = "";
   const part = offer => {

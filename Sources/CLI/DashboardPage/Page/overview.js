@@ -1,10 +1,19 @@
 // The first view: what is in trouble, the picture of the cluster, its usage and its events.
-"use strict";
+import {act} from "./actions.js";
+import {curves} from "./curves.js";
+import {box, button, clock, command, element, heading, link, match, put, section} from "./elements.js";
+import {lastWords, logs} from "./logs.js";
+import {cluster, lookSoon} from "./page.js";
+import {picture} from "./picture.js";
+import {read, repeat} from "./requests.js";
+import {isAdmin, mayDeploy} from "./rights.js";
+import {deployLink} from "./stacks.js";
+
 const shownEvents = 200, shownTroubles = 8, stepsSeconds = 15;
 const remedyLine = remedy => `${remedy.Purpose}: ${remedy.Command}`;
 
 // The list of troubles: what, since when, why, and the last lines of the task that failed.
-function troubles() {
+export function troubles() {
   const list = element("ul", {className: "troubles", ariaLabel: "In trouble"}), more = element("p", {className: "faint"});
   const subject = ({kind, id, name}) => kind === "other" ? element("strong", {}, name) :
     kind === "volume" ? link(`Volume ${name}`, "#/volumes") : link(name, `#/${kind}s/${id}`);
@@ -42,7 +51,7 @@ function adviceList() {
 // Events are followed in all views, because each one hints that the view is out of date.
 const eventList = element("ol", {className: "card events", tabIndex: 0, ariaLabel: "Events"});
 
-function showEvents(events) {
+export function showEvents(events) {
   const items = events.filter(event => event.time).slice(-shownEvents).map(({time, text}) =>
     element("li", {}, element("time", {dateTime: time}, clock(time)), text));
   if (!items.length) return;
@@ -75,10 +84,10 @@ function firstSteps(closed) {
   return Object.assign(part, {show});
 }
 
-const noServices = () => Object.assign(box("card", isAdmin() ? "There are no services yet." : "Your stacks have no services."),
+export const noServices = () => Object.assign(box("card", isAdmin() ? "There are no services yet." : "Your stacks have no services."),
   {show() { this.hidden = cluster.services.length > 0; }});
 
-function overviewView(closed) {
+export function overviewView(closed) {
   const trouble = troubles(), advice = adviceList(), drawing = picture(), first = isAdmin() ? firstSteps(closed) : noServices();
   return {
     parts: [heading("Cluster", ...deployLink()), trouble, first, drawing, advice,
@@ -92,7 +101,7 @@ function overviewView(closed) {
   };
 }
 
-function logsView(closed) {
+export function logsView(closed) {
   const log = logs({}, "cluster", closed);
   log.className = "tall";
   return {parts: [heading(isAdmin() ? "Logs of all services" : "Logs of the stacks that you deploy"), log]};

@@ -3,14 +3,32 @@
 // A view has `parts`, its elements, and optionally `show(cluster, row)`, which gets each new state of the cluster and
 // the row of its service or node. Its streams and timers end with the signal that it is created with. A view with tabs
 // has `turnTo(tab)`, and stays open while only the tab changes.
-"use strict";
+//
+// The modules import each other, and this one runs last. So the top level of any other may use only elements.js and
+// requests.js, which import no view.
+import {stackView} from "./application.js";
+import {appsView} from "./apps.js";
+import {element, get, heading, hueOf, put, say} from "./elements.js";
+import {stacksView} from "./history.js";
+import {askPassword, greet, welcomeSecret} from "./login.js";
+import {nodeView, nodesView} from "./nodes.js";
+import {objectKinds, objectsView} from "./objects.js";
+import {logsView, overviewView, showEvents} from "./overview.js";
+import {accountView} from "./people.js";
+import {follow, read} from "./requests.js";
+import {deploysAny, mayDeploy, roleText} from "./rights.js";
+import {serviceView, servicesView, taskView} from "./services.js";
+import {settingsView} from "./setup.js";
+import {deployView} from "./stacks.js";
+
 const lookMilliseconds = 2000, soonMilliseconds = 1000, pastMilliseconds = 3600000;
 
-let cluster = null, view = null, isLooking = false, isStale = false, nextLook = null;
+export let cluster = null, view = null;
+let isLooking = false, isStale = false, nextLook = null;
 // The earliest time of the next refresh, and the time of the last complete one.
 let restsUntil = 0, shownAt = null;
 
-function summarize(text, mood) {
+export function summarize(text, mood) {
   put(get("summary"), text);
   get("summary").className = mood;
   get("view").classList.toggle("old", mood === "old");
@@ -79,7 +97,7 @@ function fail(error) {
   summarize((shownAt ? `Old data, from ${shownAt.toLocaleTimeString()}: ` : "") + error.message, "old");
 }
 
-async function look() {
+export async function look() {
   if (welcomeSecret()) return;
   if (isLooking) { isStale = true; return; }
   [isLooking, isStale] = [true, false];
@@ -107,8 +125,9 @@ async function look() {
   if (isStale) lookSoon();
 }
 
-function lookSoon() {
-  nextLook ??= setTimeout(() => { nextLook = null; look(); }, Math.max(0, restsUntil - Date.now()));
+export function lookSoon() {
+  if (nextLook !== null) return;
+  nextLook = setTimeout(() => { nextLook = null; look(); }, Math.max(0, restsUntil - Date.now()));
 }
 
 get("notice-close").onclick = () => say("");

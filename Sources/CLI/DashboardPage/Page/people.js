@@ -1,12 +1,15 @@
 // The cluster's users, and the login of the person at this browser.
-/* global act, box, button, clock, cluster, command, commandLine, dialog, element, facts, heading, onlyIf, put, read, repeat,
-   roleText, rowButton, section, storySeconds, table */
-/* exported accountView, passwordAgain, usersSection */
-"use strict";
+import {act, dialog} from "./actions.js";
+import {box, button, clock, command, commandLine, element, facts, heading, put, rowButton, section, table} from "./elements.js";
+import {storySeconds} from "./history.js";
+import {cluster} from "./page.js";
+import {read, repeat} from "./requests.js";
+import {onlyIf, roleText} from "./rights.js";
+
 const shortestPassword = 15, factorBytes = 20;
 
 const wordsOf = text => text.split(/[\s,]+/).filter(Boolean);
-const plainInput = (name, properties) => element("input", {name, spellcheck: false, autocapitalize: "off", ...properties});
+export const plainInput = (name, properties) => element("input", {name, spellcheck: false, autocapitalize: "off", ...properties});
 const passwordInput = (name, autocomplete) => element("input", {name, type: "password", required: true, autocomplete});
 const codeInput = () => plainInput("Code", {required: true, inputMode: "numeric", autocomplete: "one-time-code"});
 
@@ -69,7 +72,7 @@ const removeUser = ({Name}, refresh) => act({
 const loginText = user => [user.HasPassword && (user.HasSecondFactor ? "password and code" : "password"),
   user.Keys.length && "keys", (user.LinkUntil || user.InvitedUntil) && "invited"].filter(Boolean).join(", ") || "none";
 
-function usersSection(closed) {
+export function usersSection(closed) {
   const problem = element("p", {className: "bad"});
   const isOwn = user => cluster.caller.IsUser && user.Name === cluster.caller.Name;
   const list = table([
@@ -91,7 +94,7 @@ function usersSection(closed) {
 }
 
 // A field for a form whose request the server answers only after the password. It hides if the login has none.
-function passwordAgain() {
+export function passwordAgain() {
   const input = passwordInput("password", "current-password"), label = element("label", {}, "Your password, once more", input);
   // Without an answer the field stays.
   read("people/account").then(({asksPassword}) => { label.hidden = input.disabled = !asksPassword; }, () => {});
@@ -123,7 +126,7 @@ function changePassword(done) {
 const bitsOf = bytes => [...bytes].map(byte => byte.toString(2).padStart(8, "0")).join("");
 
 // The rows of a QR code (ISO/IEC 18004) of version 6 with level L and mask 0, which holds 134 characters of ASCII.
-function qrRows(text) {
+export function qrRows(text) {
   const size = 41, blockBytes = 68, checkBytes = 18, format = "111011111000100";
   const times = (a, b) => b ? (b & 1 ? a : 0) ^ times(a << 1 ^ (a >> 7) * 0x11d, b >> 1) : 0;
   const data = `0100${bitsOf([text.length, ...new TextEncoder().encode(text)])}0000`.match(/.{8}/g).map(bits => parseInt(bits, 2));
@@ -181,7 +184,7 @@ const removeFactor = done => changeLogin({
   cost: "Your password alone will be enough.", notice: "The second factor is removed.", wish: given => ({...given, FactorKey: ""}),
 }, done);
 
-function accountView(closed) {
+export function accountView(closed) {
   const known = facts(), controls = box("controls"), note = element("p", {className: "faint"}), problem = element("p", {className: "bad"});
   async function refresh() {
     let own;

@@ -1,13 +1,15 @@
 // The picture of the cluster: nodes as columns, tasks as boxes in the colours of their stacks.
-"use strict";
+import {box, element, link, match, paint, put, section} from "./elements.js";
+import {problemMood, stackAddress} from "./services.js";
+
 // Beyond `namedTasks` in the cluster, boxes lose their names. Beyond `boxesOfNode`, a node shows a number.
 const namedTasks = 120, boxesOfNode = 200, legendStacks = 20, moveMilliseconds = 700;
 
 const roles = {Leader: "Leader", Reachable: "Manager", Unreachable: "Manager, unreachable"};
-const roleOf = node => roles[node.ManagerStatus] || node.ManagerStatus || "Worker";
-const taskAddress = task => `#/services/${task.service}/${task.id}`;
+export const roleOf = node => roles[node.ManagerStatus] || node.ManagerStatus || "Worker";
+export const taskAddress = task => `#/services/${task.service}/${task.id}`;
 const taskMoods = {running: "", complete: "past", failed: "bad", rejected: "bad", orphaned: "bad", unhealthy: "bad", restarting: "bad"};
-const moodOf = task => task.state === "running" && problemMood("tasks", task.service)
+export const moodOf = task => task.state === "running" && problemMood("tasks", task.service)
   || (taskMoods[task.state] ?? (task.error ? "bad" : "busy"));
 
 // A bar whose `show` takes a text such as "42.00%".
@@ -70,7 +72,7 @@ function withMotion(parent, change) {
   }
 }
 
-function picture() {
+export function picture() {
   const columns = box("picture"), legend = box("legend"), rest = element("p", {className: "faint", hidden: true});
   return Object.assign(section("Nodes and their tasks", [legend], columns, rest), {show({nodes: all, pictured, troubles}, tasks) {
     const nodes = pictured ? all.filter(node => pictured.includes(node.ID)) : all;

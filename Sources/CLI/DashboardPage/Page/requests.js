@@ -1,14 +1,16 @@
 // Requests to the dashboard's server, and streams that resume.
-"use strict";
-const answerSeconds = 10, changeSeconds = 60, resumeMilliseconds = 2000;
+import {get} from "./elements.js";
+
+export const changeSeconds = 60;
+const answerSeconds = 10, resumeMilliseconds = 2000;
 const overlapMilliseconds = 1000, knownLines = 2000;
 
 const pause = milliseconds => new Promise(resolve => setTimeout(resolve, milliseconds));
-const address = (path, query) => `${path}?` + Object.entries(query).filter(([, value]) => value)
+export const address = (path, query) => `${path}?` + Object.entries(query).filter(([, value]) => value)
   .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
 
 // A login needs this besides its cookie, which the browser also sends to other ports. It is empty if storage is forbidden.
-const pageKey = (() => {
+export const pageKey = (() => {
   try {
     return localStorage.pageKey ??= crypto.getRandomValues(new Uint32Array(8)).join("-");
   } catch {
@@ -17,7 +19,7 @@ const pageKey = (() => {
 })();
 
 // Streams run for hours, so they pass their own abort signal instead of using the timeout.
-async function ask(path, options = {}, seconds = answerSeconds) {
+export async function ask(path, options = {}, seconds = answerSeconds) {
   const signal = options.signal ?? AbortSignal.timeout(seconds * 1000);
   const answer = await fetch(path, {...options, signal, headers: {"X-Page-Key": pageKey}}).catch(error => {
     if (error.name === "AbortError") throw error;
@@ -34,12 +36,12 @@ async function ask(path, options = {}, seconds = answerSeconds) {
 }
 
 // `closed` ends a slow request early, which frees one of the browser's six connections.
-const read = async (path, seconds, closed) =>
+export const read = async (path, seconds, closed) =>
   (await ask(path, {signal: closed && AbortSignal.any([closed, AbortSignal.timeout(seconds * 1000)])}, seconds)).json();
-const post = (path, wish, signal, seconds = changeSeconds) => ask(path, {method: "POST", body: JSON.stringify(wish), signal}, seconds);
+export const post = (path, wish, signal, seconds = changeSeconds) => ask(path, {method: "POST", body: JSON.stringify(wish), signal}, seconds);
 
 // Yields the complete lines of each chunk of an answer.
-async function* linesOf(answer) {
+export async function* linesOf(answer) {
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let piece; !(piece = await reader.read()).done;) {
@@ -50,7 +52,7 @@ async function* linesOf(answer) {
 }
 
 // The log lines that the nodes have now, in the order of their times.
-async function readLog(query) {
+export async function readLog(query) {
   const lines = [];
   for await (const texts of linesOf(await ask(address("logs", {...query, follow: "0"}), {}, changeSeconds))) {
     for (const text of texts) lines.push(JSON.parse(text));
@@ -68,7 +70,7 @@ document.addEventListener("visibilitychange", () => {
 });
 
 // Passes a stream's lines to `take` until `closed` is aborted, and resumes it where it was interrupted.
-async function follow(path, query, closed, take) {
+export async function follow(path, query, closed, take) {
   const known = [];
   let since = query.since, begin = null, isBroken = false;
   const tell = text => { isBroken = !isBroken; take([{text: `— ${text} —`}]); };
@@ -105,7 +107,7 @@ async function follow(path, query, closed, take) {
 }
 
 // Calls `work` now and then at intervals, while the tab is visible and until `closed` is aborted.
-async function repeat(seconds, closed, work) {
+export async function repeat(seconds, closed, work) {
   while (!closed.aborted) {
     if (document.hidden) { await pause(resumeMilliseconds); continue; }
     await work();

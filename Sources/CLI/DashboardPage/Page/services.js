@@ -1,13 +1,27 @@
 // The views of services: all of them, one with its tasks, and one task.
-"use strict";
+import {dialog, promote, restart, rollBack, scale, updateImage} from "./actions.js";
+import {curves} from "./curves.js";
+import {
+  box, button, command, commandLine, count, element, facts, field, heading, link, longField, paint, put, section, table,
+  taskName,
+} from "./elements.js";
+import {logs} from "./logs.js";
+import {dataOffers} from "./offers.js";
+import {noServices, troubles} from "./overview.js";
+import {cluster} from "./page.js";
+import {read} from "./requests.js";
+import {isAdmin, mayDeploy, onlyIf} from "./rights.js";
+import {deployLink} from "./stacks.js";
+import {openShell} from "./terminal.js";
+
 const earlierTasks = 50;
 
 const isUpdating = service => ["updating", "rollback_started"].includes(service.UpdateState);
 const isPaused = service => ["paused", "rollback_paused"].includes(service.UpdateState);
-const isJob = service => service.Mode.endsWith("job");
-const isTroubled = service => Boolean(problemMood("service", service.Name));
-const serviceMood = service => problemMood("service", service.Name) ?? (isUpdating(service) || service.Short ? "busy" : "good");
-const stackAddress = name => `#/stacks/${encodeURIComponent(name)}`;
+export const isJob = service => service.Mode.endsWith("job");
+export const isTroubled = service => Boolean(problemMood("service", service.Name));
+export const serviceMood = service => problemMood("service", service.Name) ?? (isUpdating(service) || service.Short ? "busy" : "good");
+export const stackAddress = name => `#/stacks/${encodeURIComponent(name)}`;
 const stateOf = task => task.CurrentState.split(" ")[0];
 
 // With these problems, running tasks do not do their work either.
@@ -25,9 +39,9 @@ function moodsOf({troubles, services}) {
 }
 
 // The colour that problems give to a "stack" or "service" by its name, or to the "tasks" of a service by its ID.
-const problemMood = (kind, name) => cluster ? (cluster.moods ??= moodsOf(cluster)).get(`${kind}/${name}`) : undefined;
+export const problemMood = (kind, name) => cluster ? (cluster.moods ??= moodsOf(cluster)).get(`${kind}/${name}`) : undefined;
 
-const serviceTable = (empty, showsStack) => table([
+export const serviceTable = (empty, showsStack) => table([
   ...showsStack ? [{title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack}] : [],
   {title: "Service", isLong: true, text: row => row.Name, href: row => `#/services/${row.ID}`, mood: () => "name"},
   {title: "Tasks", isLong: true, mood: row => `state ${serviceMood(row)}`,
@@ -37,7 +51,7 @@ const serviceTable = (empty, showsStack) => table([
   {title: "Ports", text: row => row.Ports?.replaceAll(",", "\n")},
 ], empty);
 
-function servicesView() {
+export function servicesView() {
   const list = serviceTable("No such service.", true), first = noServices();
   const filter = element("input", {type: "search", placeholder: "Stack, service or image", ariaLabel: "Find services"});
   const troubled = element("input", {type: "checkbox"});
@@ -81,7 +95,7 @@ const taskTable = (service, empty) => table([
     ? [Object.assign(button("Shell", () => shell(row)), {ariaLabel: `Shell in ${row.Name}`})] : []},
 ], empty);
 
-function serviceView(closed, opened) {
+export function serviceView(closed, opened) {
   let service = opened;
   const actions = [["Scale", scale], ["Update", updateImage], ["Restart", restart], ["Roll back", rollBack], ["Promote", promote]]
     .map(([title, action]) => button(title, () => action(service)));
@@ -118,7 +132,7 @@ function serviceView(closed, opened) {
   };
 }
 
-function taskView(closed, service, id) {
+export function taskView(closed, service, id) {
   let task = null;
   const about = facts(), opener = Object.assign(button("Shell", () => shell(task), "primary"), {hidden: true});
   const title = heading("Task", link(`All of ${service.Name}`, `#/services/${service.ID}`, "button"), opener);

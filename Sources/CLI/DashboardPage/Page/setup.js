@@ -1,9 +1,16 @@
 // The settings, which are for administrators: each form does what one command does, and shows that command.
-/* global act, backupSeconds, box, button, changeSeconds, clock, cluster, command, commandLine, dialog, element, field, heading,
-   isAdmin, link, longField, passwordAgain, post, put, read, repeat, rowButton, say, section, shortVolume, sourceMood, stackAddress,
-   stackColumn, storySeconds, table, usersSection */
-/* exported addMachine, allowStack, followRepository, settingsView */
-"use strict";
+import {act, dialog} from "./actions.js";
+import {backupSeconds, shortVolume} from "./data.js";
+import {
+  box, button, clock, command, commandLine, element, field, heading, link, longField, put, rowButton, say, section, table,
+} from "./elements.js";
+import {sourceMood, stackColumn, storySeconds} from "./history.js";
+import {cluster} from "./page.js";
+import {passwordAgain, usersSection} from "./people.js";
+import {changeSeconds, post, read, repeat} from "./requests.js";
+import {isAdmin} from "./rights.js";
+import {stackAddress} from "./services.js";
+
 const kitFileName = "swarm.kit", kitSeconds = 600;
 
 const textInput = (name, properties = {}) =>
@@ -299,7 +306,7 @@ function showDeployKey(name, key, done) {
       post("setup/git/sync", {name}).then(() => { node.close(); done(); }, error => say(error.message)), "primary"))));
 }
 
-function followRepository() {
+export function followRepository() {
   let name;
   const open = () => { location.hash = stackAddress(name); };
   act({
@@ -353,7 +360,7 @@ function showJoinLine({text}) {
     box("controls", button("Close", () => node.close()))));
 }
 
-const addMachine = () => act({
+export const addMachine = () => act({
   title: "Add a machine", verb: "Show the command", path: "setup/join", done: showJoinLine, outcome: printed,
   inputs: [["Role", choiceInput("name", {worker: "Worker", manager: "Manager"})]],
   same: ({name}) => command("token", name, "--expires", "24h"),
@@ -367,7 +374,7 @@ const settingsParts = {
   registries: ["Registries", registriesPart], updates: ["Updates", updatesPart],
 };
 
-function settingsView(closed, id) {
+export function settingsView(closed, id) {
   if (!isAdmin()) return {parts: [heading("Settings"), element("p", {}, "This page is for administrators.")]};
   const chosen = Object.hasOwn(settingsParts, id) ? id : "backups";
   const links = Object.entries(settingsParts).map(([word, [title]]) =>

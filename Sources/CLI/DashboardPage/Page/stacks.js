@@ -1,8 +1,13 @@
 // The editor that deploys a stack after showing the difference.
-"use strict";
+import {domainFields, fileEditor, loadLibrary, takeOfferedDraft, variableFields} from "./editor.js";
+import {box, button, commandLine, element, heading, legible, link, put} from "./elements.js";
+import {address, changeSeconds, linesOf, post, read} from "./requests.js";
+import {deploysAny, onlyIf} from "./rights.js";
+import {stackAddress} from "./services.js";
+
 const outlineMilliseconds = 400, nameInUse = 409;
 
-const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
+export const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
 
 const differenceMoods = {"+": "good", "-": "bad", "~": "busy"};
 const differenceLine = text => box(differenceMoods[text.trimStart()[0]] ?? "", text || " ");
@@ -28,7 +33,7 @@ function overwriting(source) {
 }
 
 // `edited` is the name of an existing stack, if the editor begins with its text.
-function deployView(closed, edited = "") {
+export function deployView(closed, edited = "") {
   const offered = edited ? {} : takeOfferedDraft();
   const name = element("input", {name: "stack", required: true, spellcheck: false, autocapitalize: "off",
     value: edited || offered.name || "", readOnly: edited !== ""});

@@ -1,6 +1,6 @@
 // The terminal of a shell in a task: xterm.js, connected to a WebSocket.
-/* global CanvasAddon, Terminal, loadLibrary */
-"use strict";
+import {loadLibrary} from "./editor.js";
+import {pageKey} from "./requests.js";
 
 // The server accepts messages of up to 64 KiB.
 const shellInputBytes = 16384, shellScrollbackLines = 5000;
@@ -12,7 +12,7 @@ const shellBatchCharacters = 65536, shellBacklogCharacters = 2000000;
 // Both draw on a canvas, because the DOM renderer needs inline styles, which the Content-Security-Policy forbids.
 // Neither version has a public API for the size of a cell; their own add-ons read the same fields.
 function xterm3(options) {
-  const terminal = new Terminal({...options, rendererType: "canvas"});
+  const terminal = new window.Terminal({...options, rendererType: "canvas"});
   return {
     terminal,
     cellSize() {
@@ -27,9 +27,9 @@ function xterm3(options) {
 }
 
 function xterm5(options) {
-  const terminal = new Terminal(options);
+  const terminal = new window.Terminal(options);
   // With `loadAddon`, the add-on would start the DOM renderer when the terminal is disposed.
-  new CanvasAddon.CanvasAddon().activate(terminal);
+  new window.CanvasAddon.CanvasAddon().activate(terminal);
   return {
     terminal,
     cellSize: () => terminal._core._renderService.dimensions.css.cell,
@@ -77,7 +77,7 @@ function terminalWriter(terminal) {
 
 // Opens a shell of the task in `place`, which must be visible. `onEnd` is called once with the reason, unless `close`
 // comes first. The last screen stays until `close`. Throws if xterm.js cannot be loaded.
-async function openShell(place, taskID, onEnd) {
+export async function openShell(place, taskID, onEnd) {
   await loadLibrary("xterm", "terminal");
   const xterm = (window.CanvasAddon ? xterm5 : xterm3)({
     scrollback: shellScrollbackLines, fontSize: 14, fontFamily: "ui-monospace, Menlo, Consolas, monospace",

@@ -1,8 +1,9 @@
 // A stack's tab for its stored variables. The page gets their names only.
-/* global act, address, box, button, command, commandLine, element, isFollowed, link, mayDeploy, onlyIf, put, read, repeat, rowButton,
-   section, storySeconds, table */
-/* exported variablesTab */
-"use strict";
+import {act} from "./actions.js";
+import {box, button, command, commandLine, element, link, put, rowButton, section, table} from "./elements.js";
+import {isFollowed, storySeconds} from "./history.js";
+import {address, read, repeat} from "./requests.js";
+import {mayDeploy, onlyIf} from "./rights.js";
 
 const effectOfVariables = source => isFollowed(source) && source.State !== "paused" ? `The head of ${source.Branch} is deployed again.`
   : "Running tasks stay as they are until the next deployment.";
@@ -26,7 +27,7 @@ const removeVariable = (stack, variable, outcome) => act({
   cost: () => `The stored value is lost. ${effectOfVariables(stack.story?.source)}`,
 });
 
-function variablesTab(stack, closed) {
+export function variablesTab(stack, closed) {
   let stored = {Names: [], Overridden: []};
   const {name} = stack, problem = element("p", {className: "bad"}), result = element("p", {className: "cost", role: "status"});
   const edit = link("Edit and deploy", `#/deploy/${encodeURIComponent(name)}`, "button"), next = box("card banner", result, edit);
