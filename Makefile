@@ -67,32 +67,31 @@ BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 # The package $(1) if this Debian has it: only Debian 12 has lexicon, and only Debian 13 docker-cli.
 if_available = $$(apt-cache pkgnames $(1) 2>/dev/null | grep -x $(1))
 
+TARGETS := $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
+# make tries no pattern rule for a phony target. The benchmarks run each time anyway, because their prerequisites do.
+.PHONY: $(filter-out bench-%,$(TARGETS))
+
 # Prints the heading $(1), and the comments of the targets $(2).
 define describe
 echo "$(1)"; $(foreach name,$(2),awk -F ':.*## ' '/^$(name):.*## / {printf "  make %-12s %s\n", $$1, $$2}' Makefile;)
 endef
 
-.PHONY: help
 help:
 	@$(call describe,Use,demo demo-down build install uninstall package)
 	@$(call describe,Change,fmt lint test test-cluster test-one simulate clean)
 	@$(call describe,Longer,test-all old-releases bench fuzz release)
 	@$(call describe,More,help-all)
 
-.PHONY: help-all
 help-all: ## List all targets, with each suite and benchmark.
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
 
-.PHONY: deps
 deps: ## Install the libraries and tools to build and run (Debian).
 	@deploy/build/install.sh "to build and run" $(DEPS)
 
-.PHONY: basic-test-deps
 basic-test-deps: deps ## Install what `make test` needs in addition; starts no service.
 	@deploy/build/install.sh "for the tests" $(BASIC_TEST_DEPS)
 	@Tests/peers/docker-clients.sh || echo "without today's docker command, its tests are skipped" >&2
 
-.PHONY: test-deps
 test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QEMU; starts no service.
 	@deploy/build/install.sh "for the tests of clusters" $(TEST_DEPS) $(CGROUP2_DEPS)
 	@# Its packages would start Docker at this machine's next boot.
@@ -102,7 +101,6 @@ test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QE
 	@[ "$$(uname -m)" != x86_64 ] || Tests/machines/cgroup2/cgroup2.sh fetch
 	@Tests/peers/databases/fetch.py || echo "without the real databases, their tests are skipped" >&2
 
-.PHONY: client-deps
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
 	@deploy/build/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS) $(call if_available,lexicon)
 	@# Its package would turn the firewall on at this machine's next boot.
@@ -119,34 +117,27 @@ client-deps: test-deps ## Install the third-party programs that `make test-all` 
 	    PIPX_HOME=.build/pipx PIPX_BIN_DIR=.build/pipx/bin PIPX_MAN_DIR=.build/pipx/man pipx install --force $(LEXICON)
 
 # The targets that a newcomer types check Swift first, before they install anything.
-.PHONY: check-swift
 check-swift:
 	@deploy/build/check-swift.sh
 
-.PHONY: check-root
 check-root:
 	@[ "$$(id -u)" = 0 ] || { echo "Containers need root: $$MAKE_AS_ROOT" >&2; exit 1; }
 
-.PHONY: check-tools
 check-tools: check-swift
 	@deploy/build/check-libraries.sh
 
-.PHONY: build
 build: check-tools ## Build swarmd, swarmctl and container-init, optimized.
 	$(SWIFT_RELEASE)
 
-.PHONY: programs
 programs: check-tools
 	@if [ $(BUILT) = $(RELEASE) ]; then $(SWIFT_RELEASE); else \
 	    echo "Building without optimization, which is much faster. These programs are slow: 'make build' makes the real ones."; \
 	    $(SWIFT_RELEASE) --unoptimized; fi
 
-.PHONY: build-arm64
 build-arm64: deps ## Build the programs for ARM64 on x86-64, in .build/arm64.
 	@deploy/build/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
 	@deploy/build/cross/build.sh
 
-.PHONY: clean
 clean: ## Remove .build, and the objects that all checkouts share.
 	deploy/build/mirror.py --clean
 	@folder=$$(deploy/build/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
@@ -154,11 +145,9 @@ clean: ## Remove .build, and the objects that all checkouts share.
 	@cache=$$(deploy/build/cache-folder.sh); flock "$$cache/lock" rm -rf --one-file-system "$$cache/arm64"
 	rm -rf --one-file-system .build
 
-.PHONY: package
 package: check-swift deps build$(CROSS:%=-%) ## Make a Debian package and an archive, also for ARCH=arm64.
 	@deploy/package/package.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) .build/packages
 
-.PHONY: release
 release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
 	@[ -n "$${KEY:-}" ] || { echo "name the key that signs: make release KEY=FINGERPRINT" >&2; exit 1; }
 	@deploy/build/install.sh "for a release" gnupg openssh-client ca-certificates
@@ -168,25 +157,20 @@ release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
 	@deploy/release/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
 
 # The steps of .github/workflows/release.yml. deploy/release/github.sh names the variables that they read.
-.PHONY: release-check
 release-check: ## Check that RELEASE_TAG fits the sources and the changelog, and that RELEASE_KEY signs.
 	@deploy/release/github.sh check
 
-.PHONY: release-files
 release-files: check-swift deps build$(CROSS:%=-%) ## Write the unsigned files of a release, also for ARCH=arm64.
 	@deploy/build/install.sh "for a release" openssh-client
 	@folder="$(RELEASE_FILES)/$(or $(CROSS),$$(dpkg --print-architecture))"; rm -rf "$$folder"; \
 	    deploy/release/release-files.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) "$$folder"
 
-.PHONY: release-sign
 release-sign: ## Sign these files with RELEASE_KEY, and write the release to RELEASE_DIR.
 	@deploy/release/github.sh sign "$(RELEASE_FILES)" "$(RELEASE_DIR)"
 
-.PHONY: release-publish
 release-publish: ## Publish RELEASE_DIR as the release RELEASE_TAG on GitHub, with gh.
 	@deploy/release/github.sh publish "$(RELEASE_DIR)"
 
-.PHONY: install
 install: $(if $(wildcard $(RELEASE)/swarmd),,check-swift) deps ## Install programs, services and manual to PREFIX (/usr/local).
 	@# Swift may not be in the PATH of root: `make build && sudo make install`.
 	@if command -v swift >/dev/null || [ ! -x $(RELEASE)/swarmd ]; then $(MAKE) --no-print-directory build; else \
@@ -195,7 +179,6 @@ install: $(if $(wildcard $(RELEASE)/swarmd),,check-swift) deps ## Install progra
 	@deploy/package/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
 	@deploy/package/activate.sh install "$(DESTDIR)" "$(PREFIX)"
 
-.PHONY: uninstall
 uninstall: ## Stop the containers and uninstall. Data and settings stay.
 	@[ -e "$(DESTDIR)$(PREFIX)/bin/swarmd" ] || { \
 	    echo "there is no $(DESTDIR)$(PREFIX)/bin/swarmd: use the PREFIX and DESTDIR of its installation" >&2; exit 1; }
@@ -203,133 +186,108 @@ uninstall: ## Stop the containers and uninstall. Data and settings stay.
 	@deploy/package/install.sh --remove "$(DESTDIR)" "$(PREFIX)"
 	@deploy/package/activate.sh forget "$(DESTDIR)" "$(PREFIX)"
 
-.PHONY: demo
 demo: check-root check-swift deps programs ## Start a cluster on this machine and use it, step by step.
 	@LAB_DIR=$(LAB_DIR) deploy/build/demo.sh $(BUILT)
 
-.PHONY: demo-down
 demo-down: check-root ## Remove what `make demo` left running.
 	@programs=$(RELEASE); [ -e $$programs/swarmctl ] || programs=$(UNOPTIMIZED); \
 	if [ -e $$programs/swarmctl ]; then $$programs/swarmctl lab down --dir $(LAB_DIR); else echo "This checkout has run no demo."; fi
 
-.PHONY: test
 test: check-swift basic-test-deps programs ## Run the unit tests, and as root the main scenarios.
 	@Tests/harness/runners/test.sh basic $(BUILT)
 
-.PHONY: test-cluster
 test-cluster: check-swift test-deps build ## Run the other tests that every change must pass, as root.
 	@Tests/harness/runners/test.sh cluster
 
-.PHONY: test-one
 test-one: ## Run the unit tests that match T, with the last build's programs.
 	@Tests/harness/runners/test-one.sh '$(value T)'
 
-.PHONY: test-all
 test-all: test-deps ## Run all tests, or only STEPS, or as many as fit in MINUTES.
 	@Tests/harness/runners/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
-.PHONY: old-releases
 old-releases: ## Build the last release to test upgrades, or VERSIONS for their fixtures.
 	@Tests/harness/runners/old-releases.py $(VERSIONS)
 
-.PHONY: test-matrix
+# These suites run the script of their name.
+test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
+test-inside: test-deps bench-deps build ## Compare what a program sees in a stack with what it sees under Docker Compose.
+test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
+test-oracle test-inside test-migration: test-%:
+	@Tests/peers/$*/$*.py $(RELEASE)
+
+test-cgroup2: test-deps build ## Run containers on cgroup v2 alone, in a virtual machine (QEMU).
+test-apparmor: test-deps build ## Run containers under AppArmor, in a virtual machine (QEMU).
+test-cgroup2 test-apparmor: test-%:
+	@PROGRAMS=$(RELEASE) Tests/machines/$*/$*.sh
+
+storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.
+	@deploy/build/install.sh "to try shared storage" $(STORAGE_DEPS)
+
+test-power: test-deps bench-deps build ## Cut the power of a virtual machine with PostgreSQL, and continue with its standby copy.
+test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a volume plugin in a virtual machine (QEMU).
+test-power test-storage: test-%:
+	@Tests/machines/$*/$*.sh
+
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.
 	@Tests/harness/inside.sh Tests/scenarios/matrix/matrix.py $(RELEASE) $(MATRIX)
 
-.PHONY: test-oracle
-test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
-	@Tests/peers/oracle/oracle.py $(RELEASE)
-
-.PHONY: test-inside
-test-inside: test-deps bench-deps build ## Compare what a program sees in a stack with what it sees under Docker Compose.
-	@Tests/peers/inside/inside.py $(RELEASE)
-
-.PHONY: test-migration
-test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
-	@Tests/peers/migration/migration.py $(RELEASE)
-
-.PHONY: test-compose
 test-compose: test-deps newest-deps build ## Turn Compose's projects into stacks and back, also with kills and reboots; or only the tests T.
 	@Tests/peers/migration/compose.py $(RELEASE) $(T)
 
-.PHONY: test-follow
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
 	@Tests/scenarios/shop/shop.sh $(RELEASE) FollowedShop
 
-.PHONY: apps-deps
 apps-deps: test-deps ## Install what `make test-apps` needs; starts no service.
 	@deploy/build/install.sh "for the examples" $(APPS_DEPS)
 
-.PHONY: test-apps
 test-apps: apps-deps build ## Update, drain and crash all or some EXAMPLES of deploy/examples while a client writes to them.
 	@Tests/peers/apps/run.sh $(RELEASE) $(EXAMPLES)
 
-.PHONY: year-deps
 year-deps: test-deps ## Install what `make test-year` needs.
 	@deploy/build/install.sh "to move the daemons' clocks" gcc libc6-dev
 
-.PHONY: test-year
 test-year: year-deps build ## Take three managers through a year in YEAR_MINUTES (20), and fail if anything keeps growing.
 	@Tests/scenarios/year/run.py $(RELEASE)
 
-.PHONY: test-teams
 test-teams: test-deps build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
 	@Tests/scenarios/run.py $(RELEASE) --all RealFilesOfTeams
 	@Tests/scenarios/shop/shop.sh $(RELEASE) ShopsOfTeams
 
-.PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
 	@Tests/peers/docker-py/docker-py.sh $(RELEASE)
 
-.PHONY: screenshots
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.
 	@WAIT=240 Tests/harness/inside.sh Tests/scenarios/dashboard/screenshots.sh $(RELEASE) docs/pictures
 
-.PHONY: test-core
 test-core: ## Run the tests of the pure modules only, with 50 seeds.
 	SEEDS=50 CORE_ONLY=1 swift test --scratch-path .build/core
 
-.PHONY: test-cgroup2
-test-cgroup2: test-deps build ## Run containers on cgroup v2 alone, in a virtual machine (QEMU).
-	@PROGRAMS=$(RELEASE) Tests/machines/cgroup2/cgroup2.sh
-
-.PHONY: test-apparmor
-test-apparmor: test-deps build ## Run containers under AppArmor, in a virtual machine (QEMU).
-	@PROGRAMS=$(RELEASE) Tests/machines/apparmor/apparmor.sh
-
-.PHONY: package-deps
 package-deps: test-deps ## Install what `make test-package` needs.
 	@deploy/build/install.sh "to try the package" $(PACKAGE_DEPS)
 
-.PHONY: test-package
 test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
 	@Tests/machines/package/package.sh
 	@Tests/machines/package/package.sh reboot
 	@Tests/machines/package/package.sh cloud-init
 	@DEBIAN_SUITE=trixie Tests/machines/package/package.sh lifecycle
 
-.PHONY: arm64-deps
 arm64-deps: test-deps ## Install what `make test-arm64` needs.
 	@deploy/build/install.sh "to emulate ARM64" qemu-system-arm e2fsprogs
 
-.PHONY: test-arm64
 test-arm64: arm64-deps build ## Run a cluster of an x86-64 node and an emulated ARM64 one (QEMU).
 	@$(MAKE) --no-print-directory package ARCH=arm64
 	@Tests/machines/ssh/arm64-disk.sh
 	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) mixed_cluster
 
-.PHONY: kubernetes-deps
 kubernetes-deps: test-deps ## Install what `make test-kubernetes` needs, with micromamba; starts no service.
 	@deploy/build/install.sh "to judge manifests" etcd-server python3-yaml
 	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -qy -p $(abspath $(KUBERNETES)) -c conda-forge \
 	    kubernetes-server=1.34 kubernetes-client=1.34
 
-.PHONY: test-kubernetes
 test-kubernetes: kubernetes-deps build ## Let Kubernetes' API server judge the export of every stack in the corpus.
 	@Tests/harness/inside.sh Tests/peers/kubernetes/export.py $(RELEASE) $(KUBERNETES)/bin
 
-.PHONY: peers-deps
 peers-deps: test-deps ## Install the tools of `make test-all STEPS=peers`, with pip and micromamba.
 	@deploy/build/install.sh "to fetch Testcontainers" python3-pip
 	@[ -d .build/peers/python ] || { \
@@ -339,168 +297,89 @@ peers-deps: test-deps ## Install the tools of `make test-all STEPS=peers`, with 
 	    micromamba create -qy -p $(abspath .build/peers/conda) --override-channels -c conda-forge \
 	    opentofu=1.11.5 terraform-provider-docker=4.2.0 traefik=3.7.1
 
-.PHONY: storage-deps
-storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.
-	@deploy/build/install.sh "to try shared storage" $(STORAGE_DEPS)
+test-%:
+	$(error there is no suite $@: `make help-all` lists all targets)
 
-.PHONY: test-power
-test-power: test-deps bench-deps build ## Cut the power of a virtual machine with PostgreSQL, and continue with its standby copy.
-	@Tests/machines/power/power.sh
-
-.PHONY: test-storage
-test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a volume plugin in a virtual machine (QEMU).
-	@Tests/machines/storage/storage.sh
-
-.PHONY: simulate
 simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
 	$(SWIFT_RELEASE) --product simulator
 	@$(RELEASE)/simulator --seeds $(SEEDS) --first $(FIRST)
 
-.PHONY: simulate-mutants
 simulate-mutants: ## Check that the simulator finds each deliberate bug.
 	@Tests/harness/runners/mutants.py $(MUTANTS)
 
-.PHONY: fuzz
 fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test.
 	swift build --product swarmPackageTests
 	@echo "FUZZ_FIRST=$(FUZZ_FIRST)"
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_FIRST=$(FUZZ_FIRST) \
 	    .build/debug/swarmPackageTests.xctest --testing-library swift-testing --filter FuzzTests
 
-.PHONY: bench
 bench: $(B:%=bench-%) ## Run the benchmarks B, such as B=api.
 	@[ -n "$(B)" ] || { echo "name one with B=:" $$(sed -n '/^bench-deps/d; s/^bench-\([a-z-]*\):.*/\1/p' Makefile) >&2; exit 1; }
 
-.PHONY: bench-deps
 bench-deps: deps ## Install what the benchmarks compare with; starts no service.
 	@deploy/build/install.sh "for the benchmarks" $(BENCH_DEPS) $(call if_available,docker-cli)
 
-.PHONY: newest-deps
 newest-deps: bench-deps ## Unpack the newest Docker, Podman, etcd and Nomad into .build/newest, for the benchmarks.
 	@Tests/benchmarks/newest.py
 
-.PHONY: bench-everyday
-bench-everyday: newest-deps build ## Time what users type, beside Docker, Nomad and Podman.
-	@Tests/benchmarks/everyday.py $(RELEASE)
-
-.PHONY: bench-scale
-bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.
-	@Tests/benchmarks/scale.py $(RELEASE)
-
-.PHONY: bench-raft
-bench-raft: newest-deps build ## Measure replicated writes, compared with etcd.
-	$(SWIFT_RELEASE) --product raft-bench
-	@Tests/benchmarks/raft.py $(RELEASE)
-
-.PHONY: bench-follow
-bench-follow: test-deps build ## Measure what STACKS (100) stacks that follow repositories cost the leader at rest.
-	@Tests/harness/inside.sh Tests/benchmarks/follow.py $(RELEASE)
-
-.PHONY: bench-control
-bench-control: deps build ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.
-	$(SWIFT_RELEASE) --product control-bench
-	@Tests/benchmarks/control.py $(RELEASE)
-
-.PHONY: bench-failover
-bench-failover: deps build ## Measure how long writes stop when the leader is killed or hangs.
-	@Tests/benchmarks/failover.py $(RELEASE)
-
-.PHONY: bench-snapshot
-bench-snapshot: deps ## Measure a snapshot of a million tasks under concurrent writes.
-	$(SWIFT_RELEASE) --product snapshot-bench
-	@Tests/benchmarks/snapshot.py $(RELEASE)
-
-.PHONY: bench-api
-bench-api: newest-deps build ## Measure how long a manager's lists take, compared with Docker.
-	@Tests/benchmarks/api.py $(RELEASE)
-
-.PHONY: bench-run
-bench-run: newest-deps build ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
-	$(SWIFT_RELEASE) --product runtime-bench
-	@Tests/benchmarks/run.py $(RELEASE)
-
-.PHONY: bench-runtimes
-bench-runtimes: test-deps bench-deps build ## Measure the runtime against crun and runc on cgroup v2, in a virtual machine (QEMU).
-	$(SWIFT_RELEASE) --product runtime-bench
-	@Tests/machines/runtimes/runtimes.sh
-
-.PHONY: bench-pull
-bench-pull: newest-deps build ## Measure `docker pull`, compared with Docker and tar.
-	@Tests/benchmarks/pull.py $(RELEASE)
-
-.PHONY: bench-build
-bench-build: newest-deps build ## Measure image builds, compared with Docker's builder.
-	@Tests/benchmarks/build.py $(RELEASE)
-
-.PHONY: bench-push
-bench-push: test-deps build ## Measure from `git push` to the new version's first answer, compared with a build and a deployment by hand.
-	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) push_speed
-
-.PHONY: bench-deploy
-bench-deploy: test-deps build ## Measure an update of 20 services by `stack deploy` over a link with 80 ms of delay.
-	@Tests/benchmarks/deploy.py $(RELEASE)
-
-.PHONY: bench-rollout
-bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count those that fail or hang.
-	@Tests/benchmarks/rollout.py $(RELEASE)
-
-.PHONY: proxy-deps
 proxy-deps: bench-deps ## Install Traefik and Caddy for `make bench-http`, with micromamba.
 	@[ -x .build/proxies/bin/caddy ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -qy -p $(abspath .build/proxies) --override-channels -c conda-forge traefik=3.7.1 caddy=2.11.2
 
-.PHONY: bench-http
+TOOLS := raft-bench control-bench snapshot-bench runtime-bench names-bench overlay-bench
+.PHONY: $(TOOLS)
+$(TOOLS):
+	$(SWIFT_RELEASE) --product $@
+
+# A benchmark without a recipe runs the script of its name.
+bench-%:
+	$(if $(filter $@,$(TARGETS)),,$(error there is no benchmark $@: `make bench` lists them))
+	@Tests/benchmarks/$*.py $(RELEASE)
+
+bench-everyday: newest-deps build ## Time what users type, beside Docker, Nomad and Podman.
+bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.
+bench-raft: newest-deps build raft-bench ## Measure replicated writes, compared with etcd.
+bench-control: deps build control-bench ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.
+bench-failover: deps build ## Measure how long writes stop when the leader is killed or hangs.
+bench-snapshot: deps snapshot-bench ## Measure a snapshot of a million tasks under concurrent writes.
+bench-api: newest-deps build ## Measure how long a manager's lists take, compared with Docker.
+bench-run: newest-deps build runtime-bench ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
+bench-pull: newest-deps build ## Measure `docker pull`, compared with Docker and tar.
+bench-build: newest-deps build ## Measure image builds, compared with Docker's builder.
+bench-deploy: test-deps build ## Measure an update of 20 services by `stack deploy` over a link with 80 ms of delay.
+bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count those that fail or hang.
+bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under writes, compared with rsync and restic.
+bench-recovery: bench-deps build ## Recover a cluster with GIGABYTES (2) from its kit, compared with restic alone.
+bench-names: newest-deps build names-bench ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
+bench-growth: deps build control-bench ## Measure one scale, update, list and container start at 1, 10 and 100 times of what is there.
+bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a node, and docker stats of 100.
+bench-rest: bench-deps build ## Measure the wakeups, processor time and memory of a machine at rest.
+bench-overlay: test-deps build overlay-bench ## Measure the encrypted overlay, compared with wireguard-go if it is installed.
+
+bench-follow: test-deps build ## Measure what STACKS (100) stacks that follow repositories cost the leader at rest.
+	@Tests/harness/inside.sh Tests/benchmarks/follow.py $(RELEASE)
+
+bench-runtimes: test-deps bench-deps build runtime-bench ## Measure the runtime against crun and runc on cgroup v2, in a virtual machine (QEMU).
+	@Tests/machines/runtimes/runtimes.sh
+
+bench-push: test-deps build ## Measure from `git push` to the new version's first answer, compared with a build and a deployment by hand.
+	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) push_speed
+
 bench-http: proxy-deps build ## Measure the front door's requests, beside HAProxy, nginx, Traefik and Caddy, and distant uploads.
 	@Tests/benchmarks/door.py $(RELEASE)
 
-.PHONY: bench-move
-bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under writes, compared with rsync and restic.
-	@Tests/benchmarks/move.py $(RELEASE)
-
-.PHONY: bench-recovery
-bench-recovery: bench-deps build ## Recover a cluster with GIGABYTES (2) from its kit, compared with restic alone.
-	@Tests/benchmarks/recovery.py $(RELEASE)
-
-.PHONY: bench-standby
 bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check its copy; with FILE_SYSTEM=xfs, btrfs or ext4, measure freezes.
 	@$(if $(FILE_SYSTEM),Tests/benchmarks/freezes.py, Tests/benchmarks/standby.py) $(RELEASE)
 
-.PHONY: bench-names
-bench-names: newest-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.
-	$(SWIFT_RELEASE) --product names-bench
-	@Tests/benchmarks/names.py $(RELEASE)
-
-.PHONY: bench-growth
-bench-growth: deps build ## Measure one scale, update, list and container start at 1, 10 and 100 times of what is there.
-	$(SWIFT_RELEASE) --product control-bench
-	@Tests/benchmarks/growth.py $(RELEASE)
-
-.PHONY: bench-containers
-bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a node, and docker stats of 100.
-	@Tests/benchmarks/containers.py $(RELEASE)
-
-.PHONY: bench-rest
-bench-rest: bench-deps build ## Measure the wakeups, processor time and memory of a machine at rest.
-	@Tests/benchmarks/rest.py $(RELEASE)
-
-.PHONY: bench-overlay
-bench-overlay: test-deps build ## Measure the encrypted overlay, compared with wireguard-go if it is installed.
-	$(SWIFT_RELEASE) --product overlay-bench
-	@Tests/benchmarks/overlay.py $(RELEASE)
-
-.PHONY: protos
 protos: ## Generate the Swift code of Protocols/buildkit.proto.
 	Protocols/generate.sh
 
-.PHONY: fmt
 fmt: ## Format the code.
 	swift format -i -r Sources Tests Package.swift
 
-.PHONY: lint-deps
 lint-deps: ## Install those of shellcheck, ruff, mypy, eslint and actionlint that have a file to check.
 	@Tests/harness/lint/linters.py --install
 
-.PHONY: lint
 lint: lint-deps ## Check format, imports, pins, generated code, scripts and documents.
 	Protocols/check.sh
 	Tests/harness/lint/layers.sh

@@ -7,7 +7,11 @@ cd "$(dirname "$0")/../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
 shift
 # Take the list from the Makefile, so that a new benchmark needs no change here.
-[ $# -gt 0 ] || set -- $(grep -oE 'Tests/benchmarks/[a-z]+\.py' Makefile | sed 's|.*/||; s|\.py$||')
+if [ $# = 0 ]; then
+    for name in $(grep -oP '^bench-\K[a-z]+(?=:)|Tests/benchmarks/\K[a-z]+(?=\.py)' Makefile | awk '!seen[$0]++'); do
+        [ ! -e "Tests/benchmarks/$name.py" ] || set -- "$@" "$name"
+    done
+fi
 logs=.build/benchmarks
 limit=300
 mkdir -p "$logs"

@@ -40,16 +40,17 @@ def matrix(root: Path, step: str, options: str, seconds: int) -> list[Piece]:
 
 def benchmarks(makefile: str) -> list[Piece]:
     """Reads the Makefile's rules, so that a new benchmark needs no change here."""
+    rules = re.findall(r"^bench-([\w-]+):([^#\n]*).*\n((?:\t.*\n)*)", makefile, re.MULTILINE)
     return [
         Piece(
             f"benchmarks/{name}",
             f"Tests/benchmarks/benchmarks.sh {PROGRAMS} {name}",
             120,
             tuple(re.findall(r"\w+-deps", prerequisites)),
-            frozenset(re.findall(r"--product (\S+)", recipe)),
+            frozenset(re.findall(r"\w+-bench", prerequisites)),
         )
-        for prerequisites, recipe in re.findall(r"^bench-[\w-]+:([^#\n]*).*\n((?:\t.*\n)+)", makefile, re.MULTILINE)
-        for name in re.findall(r"Tests/benchmarks/([\w-]+)\.py", recipe)
+        for target, prerequisites, recipe in rules
+        for name in (re.findall(r"Tests/benchmarks/([\w-]+)\.py", recipe) if recipe else [target])
     ]
 
 

@@ -23,12 +23,13 @@ class PiecesTests(unittest.TestCase):
 
     def left_out(self, makefile: str) -> list[str]:
         """The targets with a command that no piece has. A piece may add arguments."""
-        rules = re.findall(r"^(test|test-[\w-]+|simulate-mutants):.*\n((?:\t.*\n)+)", makefile, re.MULTILINE)
+        rules = re.findall(r"^([\w -]+):.*\n((?:\t.*\n)+)", makefile, re.MULTILINE)
         return [
             target
-            for target, recipe in rules
-            if target not in WITHOUT_OWN_TESTS
-            for line in recipe.replace("$(RELEASE)", PROGRAMS).splitlines()
+            for targets, recipe in rules
+            for target in targets.split()
+            if re.fullmatch(r"test|test-.+|simulate-mutants", target) and target not in WITHOUT_OWN_TESTS
+            for line in recipe.replace("$(RELEASE)", PROGRAMS).replace("$*", target.removeprefix("test-")).splitlines()
             if not NAMED_SCENARIOS.search(line)
             for words in [{word for word in line.lstrip("\t@").split() if "$(" not in word}]
             if not any(words and words <= set(piece.command.split()) for piece in self.pieces)
@@ -42,6 +43,10 @@ class PiecesTests(unittest.TestCase):
             rule = f"test-new: build\n\t@Tests/machines/power/power.sh\n\t@{command}\n"
             self.assertEqual(self.left_out(rule), ["test-new"])
 
+    def test_a_new_target_of_a_pattern_rule_is_noticed(self) -> None:
+        rule = "test-power test-new: test-%:\n\t@Tests/machines/$*/$*.sh\n"
+        self.assertEqual(self.left_out(rule), ["test-new"])
+
     def test_no_piece_repeats_a_scenario(self) -> None:
         self.assertEqual([piece.name for piece in self.pieces if NAMED_SCENARIOS.search(piece.command)], [])
 
@@ -50,4 +55,4 @@ class PiecesTests(unittest.TestCase):
             for path in re.findall(r"(?:Tests|deploy)/\S+", piece.command):
                 self.assertTrue((ROOT / path).exists(), path)
             for target in piece.dependencies:
-                self.assertIn(f".PHONY: {target}", self.makefile.splitlines())
+                self.assertIn(target, re.findall(r"^([\w-]+):", self.makefile, re.MULTILINE))

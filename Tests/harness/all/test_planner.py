@@ -2,6 +2,7 @@
 
 import math
 import re
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -58,9 +59,15 @@ class PlannerTests(unittest.TestCase):
         self.assertEqual(text, "test-all: 0 steps passed, 0 failed, 1 skipped, 1 partly skipped, in 1 s")
 
     def test_each_benchmark_is_a_piece(self) -> None:
-        makefile = (Path(__file__).resolve().parents[3] / "Makefile").read_text()
+        root = Path(__file__).resolve().parents[3]
+        makefile = (root / "Makefile").read_text()
         found = {piece.name: piece for piece in pieces.benchmarks(makefile)}
-        # newest.py only fetches the peers.
-        self.assertEqual(list(found), re.findall(r"Tests/(benchmarks/(?!newest\.)\S+)\.py", makefile))
+        # make itself says which scripts the targets run. newest.py only fetches the peers.
+        targets = re.findall(r"^(bench-[\w-]+):", makefile, re.MULTILINE)
+        commands = "".join(
+            subprocess.check_output(["make", "--dry-run", f"FILE_SYSTEM={system}", *targets], cwd=root, text=True)
+            for system in ("", "xfs")
+        )
+        self.assertEqual(set(found), set(re.findall(r"Tests/(benchmarks/(?!newest\.)\S+)\.py", commands)))
         self.assertEqual(found["benchmarks/raft"].products, {"raft-bench"})
         self.assertEqual(found["benchmarks/raft"].dependencies, ("newest-deps",))
