@@ -62,12 +62,11 @@ jobs:
       - uses: actions/checkout@v5
         # The packages' timestamps need the history.
         with: {persist-credentials: false, fetch-depth: 0}
+      - name: Choose the cross compiler
+        run: grep '^SID_MIRROR=' .github/cross-compiler.env >>"$GITHUB_ENV"
       - run: make release-files ARCH=${{ matrix.architecture }}
         # The job's own timeout would cancel it, and with it the release.
         timeout-minutes: 340
-        env:
-          # The cross compiler is Debian sid's Swift, which was 6.2.3 at this time.
-          SID_MIRROR: https://snapshot.debian.org/archive/debian/20261030T120000Z
       - uses: actions/upload-artifact@v6
         with:
           name: files-${{ matrix.architecture }}
