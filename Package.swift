@@ -564,7 +564,7 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ClusterWire", grpc,
             argumentParser,
         ]),
-    program("raft-bench", [argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
+    program("raft-bench", ["Primitives", argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]
 
 let coreDependencies: [Package.Dependency] = [

@@ -1,4 +1,5 @@
 import NIOCore
+import Primitives
 
 /// Creates configs (POST /configs/create), or only pings (GET /_ping), over HTTP/1.1.
 struct ConfigConversation: Conversation {
@@ -6,7 +7,7 @@ struct ConfigConversation: Conversation {
     private let rest: String?
 
     /// - Parameter value: the data of each config; nil sends pings.
-    init(value: [UInt8]?) { rest = value.map { "\",\"Data\":\"\(PayloadBase64.encode($0))\"}" } }
+    init(value: [UInt8]?) { rest = value.map { "\",\"Data\":\"\(Base64.encode($0))\"}" } }
 
     func begin(_ output: inout ByteBuffer) {}
 
@@ -71,24 +72,5 @@ private struct AnswerHead {
     /// Parses the digits, ignoring all other characters.
     private static func number(_ text: Slice<UnsafeRawBufferPointer>) -> Int {
         text.reduce(0) { (48...57).contains($1) ? $0 * 10 + Int($1) - 48 : $0 }
-    }
-}
-
-enum PayloadBase64 {
-    private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-
-    /// RFC 4648 §4.
-    static func encode(_ bytes: [UInt8]) -> String {
-        var text: [UInt8] = []
-        for start in stride(from: 0, to: bytes.count, by: 3) {
-            let group = bytes[start..<min(start + 3, bytes.count)]
-            let bits = group.reduce(UInt32(0)) { $0 << 8 | UInt32($1) } << (8 * UInt32(3 - group.count))
-            for position in 0..<4 {
-                text.append(
-                    position <= group.count
-                        ? alphabet[Int(bits >> (18 - 6 * UInt32(position)) & 63)] : UInt8(ascii: "="))
-            }
-        }
-        return String(decoding: text, as: UTF8.self)
     }
 }

@@ -1,4 +1,5 @@
 public import Glibc
+import Primitives
 import Synchronization
 
 /// Writes certificate authorities to a file for `trustRoots: .file` of swift-nio-ssl.
@@ -58,16 +59,6 @@ public enum TrustedAuthorities {
 
 /// In lines of 64 characters.
 private func base64(_ bytes: [UInt8]) -> String {
-    let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    var text: [UInt8] = []
-    for start in stride(from: 0, to: bytes.count, by: 3) {
-        let group = bytes[start..<min(start + 3, bytes.count)]
-        let bits = group.reduce(0) { $0 << 8 | Int($1) } << (8 * (3 - group.count))
-        for place in 0..<4 {
-            text.append(place > group.count ? UInt8(ascii: "=") : alphabet[bits >> (18 - 6 * place) & 63])
-        }
-        if start % 48 == 45 { text.append(UInt8(ascii: "\n")) }
-    }
-    if text.last != UInt8(ascii: "\n") { text.append(UInt8(ascii: "\n")) }
-    return String(decoding: text, as: UTF8.self)
+    let digits: [Character] = Array(Base64.encode(bytes))
+    return stride(from: 0, to: digits.count, by: 64).map { String(digits[$0...].prefix(64)) + "\n" }.joined()
 }

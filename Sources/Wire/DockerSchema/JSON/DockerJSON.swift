@@ -47,12 +47,11 @@ public enum DockerJSON {
 
     /// Reads base64 in the standard or the URL alphabet, padded or not; nil for anything else.
     public static func bytes(base64 text: String) -> [UInt8]? {
-        var text = text
-        return text.withUTF8 { Base64.decode($0) }
+        Base64.decode(text)
     }
 
     public static func base64(_ bytes: [UInt8]) -> String {
-        Data(bytes).base64EncodedString()
+        Base64.encode(bytes)
     }
 
     private static let invalid = "the body is not valid JSON"

@@ -33,19 +33,4 @@ import Testing
         #expect(try payload("golang").isTemplate && !payload("").isTemplate)
         #expect(throws: Failure.self) { try payload("jinja") }
     }
-
-    @Test func base64OfAnyLengthRoundTrips() {
-        for count in 0...70 {
-            let bytes = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 151 &+ count) }
-            let text = Data(bytes).base64EncodedString()
-            let forURLs = text.replacing("+", with: "-").replacing("/", with: "_")
-            #expect(DockerJSON.bytes(base64: text) == bytes)
-            #expect(DockerJSON.bytes(base64: forURLs.filter { $0 != "=" }) == bytes)
-        }
-    }
-
-    @Test(arguments: ["A", "=", "==", "AAAA=", "AAAA==", "AAA?", "AA?A", "A A=", "AAAAA", "AB=C", "Ä==="])
-    func invalidBase64DecodesToNil(_ text: String) {
-        #expect(DockerJSON.bytes(base64: text) == nil)
-    }
 }

@@ -1,17 +1,46 @@
 /// RFC 4648 §4 and §5: the standard alphabet or the one for URLs, padded or not.
-enum Base64 {
+public enum Base64 {
+    private static let alphabet: [UInt8] = Array(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+
     /// The value of each character; above 63 for invalid ones.
     private static let values: [UInt8] = {
         var values = [UInt8](repeating: 0xff, count: 256)
-        let alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-        for (value, character) in alphabet.utf8.enumerated() { values[Int(character)] = UInt8(value) }
+        for (value, character) in alphabet.enumerated() { values[Int(character)] = UInt8(value) }
         values[Int(UInt8(ascii: "-"))] = 62
         values[Int(UInt8(ascii: "_"))] = 63
         return values
     }()
 
+    /// Writes the standard alphabet, with padding.
+    public static func encode(_ bytes: [UInt8]) -> String {
+        let digits: [UInt8] = alphabet
+        let padding: UInt8 = UInt8(ascii: "=")
+        return String(unsafeUninitializedCapacity: (bytes.count + 2) / 3 * 4) { text in
+            var length: Int = 0
+            for start in stride(from: 0, to: bytes.count, by: 3) {
+                let count: Int = bytes.count - start
+                var bits: Int = Int(bytes[start]) << 16
+                if count > 1 { bits |= Int(bytes[start + 1]) << 8 }
+                if count > 2 { bits |= Int(bytes[start + 2]) }
+                text[length] = digits[bits >> 18]
+                text[length + 1] = digits[bits >> 12 & 63]
+                text[length + 2] = count > 1 ? digits[bits >> 6 & 63] : padding
+                text[length + 3] = count > 2 ? digits[bits & 63] : padding
+                length += 4
+            }
+            return length
+        }
+    }
+
     /// nil for invalid input.
-    static func decode(_ characters: UnsafeBufferPointer<UInt8>) -> [UInt8]? {
+    public static func decode(_ text: String) -> [UInt8]? {
+        var text: String = text
+        return text.withUTF8 { decode($0) }
+    }
+
+    /// nil for invalid input.
+    public static func decode(_ characters: UnsafeBufferPointer<UInt8>) -> [UInt8]? {
         let padding = characters.suffix(2).count { $0 == UInt8(ascii: "=") }
         let count = characters.count - padding
         // A single trailing character holds only six bits, and complete groups take no padding.
