@@ -368,7 +368,7 @@ let drivers: [Target] = [
     tests("Compose", ["Primitives", "ClusterModel"]),
     module("Age", [crypto], for: .size),
     module("SSHKeys", [crypto], for: .size),
-    module("SOPS", ["Primitives", "Compose", crypto], for: .size),
+    module("SOPS", ["Primitives", "DockerSchema", "Compose", crypto], for: .size),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
         "Problems",

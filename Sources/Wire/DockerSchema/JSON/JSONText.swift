@@ -1,9 +1,9 @@
 /// A JSON text as it was written: members in their order and spelling, also repeated ones, and numbers as text.
-enum JSONText: Hashable, Sendable {
-    struct Member: Hashable, Sendable {
-        let name: String
+public enum JSONText: Hashable, Sendable {
+    public struct Member: Hashable, Sendable {
+        public let name: String
         let shape: FieldName.Shape
-        let value: JSONText
+        public let value: JSONText
 
         init(name: String, value: JSONText) {
             self.name = name
@@ -18,6 +18,11 @@ enum JSONText: Hashable, Sendable {
     case string(String)
     case array([JSONText])
     case object([Member])
+
+    /// - Throws: `DecodingError.dataCorrupted` with the problem and its position, and with nothing of the text.
+    public init(parsing bytes: [UInt8]) throws {
+        self = try JSONParser.parse(bytes)
+    }
 
     var isNull: Bool { if case .null = self { true } else { false } }
     private var isObject: Bool { if case .object = self { true } else { false } }
