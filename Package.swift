@@ -81,7 +81,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "COlderGlibc", "Age", "SSHKeys",
+        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "CZlib", "COlderGlibc", "Age", "SSHKeys",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -361,8 +361,9 @@ let drivers: [Target] = [
             asn1, crypto,
         ], for: .size),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
+    systemLibrary("CZlib"),
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
-    module("ByteStreams"),
+    module("ByteStreams", ["Primitives", "CZlib"]),
     systemLibrary("CLibyaml"),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "CLibyaml", crypto], for: .none),
     tests("Compose", ["Primitives", "ClusterModel"]),

@@ -1,4 +1,5 @@
 import Archives
+import ByteStreams
 import Glibc
 import ImageContents
 import LinuxSystem
@@ -40,8 +41,8 @@ final class ArchiveMembers {
                 "\(name) is compressed with zstd, which is not supported in archives: run `swarmctl image load` and explore the image"
             )
         }
-        if GzipReader.isGzip(first ?? []) {
-            var unpacked = GzipReader(all)
+        if GzipStream.isGzip(first ?? []) {
+            let unpacked = try GzipStream(all)
             self.pieces = { try unpacked.next() }
         } else {
             self.pieces = all
@@ -71,8 +72,6 @@ final class ArchiveMembers {
                 guard let piece = try pieces() else { return nil }
                 parts = try reader.add(ByteBuffer(bytes: piece)).reversed()
             } catch let failure as Failure {
-                throw CommandFailure("\(name): \(failure.message)")
-            } catch let failure as CommandFailure where !failure.message.hasPrefix(name) {
                 throw CommandFailure("\(name): \(failure.message)")
             }
         }

@@ -1,4 +1,4 @@
-import ImageContents
+import ByteStreams
 import Primitives
 import Testing
 
@@ -24,7 +24,7 @@ import Testing
     /// - Parameter count: bytes per input chunk.
     private func unpack(_ bytes: [UInt8], _ count: Int = 7) throws -> String {
         var rest = bytes[...]
-        var reader = GzipReader {
+        let reader = try GzipStream {
             defer { rest = rest.dropFirst(count) }
             return rest.isEmpty ? nil : Array(rest.prefix(count))
         }
@@ -39,7 +39,7 @@ import Testing
         #expect(try unpack(Self.stored, 1_000) == "as it is")
         // Concatenated members form one stream; zero padding, as in tape blocks, is ignored.
         #expect(try unpack(Self.stored + Self.fixed + [0, 0]) == "as it is" + String(repeating: "a", count: 24) + "b")
-        #expect(GzipReader.isGzip(Self.stored) && !GzipReader.isGzip([0x1f]))
+        #expect(GzipStream.isGzip(Self.stored) && !GzipStream.isGzip([0x1f]))
     }
 
     @Test func truncatedOrNonGzipInputIsAnError() {
