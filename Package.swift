@@ -375,7 +375,7 @@ let drivers: [Target] = [
         "Problems",
         [
             "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "LinuxSystem", "DockerSchema",
-            "Following", "Updating", "Recovering", nioSSL, logging,
+            "Following", "Updating", "Recovering", "Deploying", nioSSL, logging,
         ], for: .size),
     module(
         "EngineAPI",

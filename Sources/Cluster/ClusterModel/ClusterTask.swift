@@ -522,3 +522,8 @@ extension ClusterTask {
         return found
     }
 }
+
+extension ClusterTask {
+    /// The task's creation, or the end of its restart delay.
+    public var dueAt: Timestamp { max(meta.createdAt, notBefore ?? .zero) }
+}

@@ -4,10 +4,6 @@ public enum WaitLimits {
     public static let settleTime = Duration.seconds(1)
     /// How long a deployment waits for its other services after one has failed.
     static let othersAfterFailure = Duration.seconds(15)
-    /// Tasks of a replica that exit with 0, each within the settling time, before it is taken for a one-time job.
-    static let briefRuns = 3
-    /// Failures of a watched replica, each after it came up, before its first deployment fails.
-    static let earlyFailures = 3
     /// Crashes end no deployment by hand sooner than this after its other services are up, however short the restart delay.
     static let crashGrace = Duration.seconds(8)
     /// The longest watch of a task whose predecessor ran for more than the monitoring period, and then failed.

@@ -1,5 +1,6 @@
 public import ClusterModel
 import ClusterState
+import Deploying
 import Orchestration
 import Primitives
 
@@ -76,9 +77,9 @@ extension RunDraft {
     private func failure(of service: Service, _ probation: ImageProbation) -> String? {
         let name = service.spec.name
         if probation.steady.contains(name) {
-            if let replica = probation.crashingReplica(of: name) {
+            if let replica = probation.crashingReplica(of: service.spec) {
                 let error = tables.error(of: replica, in: service).map { ": " + $0 }
-                return "\(replica) has crashed \(ProbationLimits.crashes) times on its new image\(error ?? "")"
+                return "\(replica) has crashed \(CrashRule.probationCrashes) times on its new image\(error ?? "")"
             }
             let hasCrashed = probation.crashes.contains { $0.hasPrefix(name + ".") }
             if hasCrashed, let reason = tables.failureForGood(of: service) { return reason }
@@ -91,7 +92,7 @@ extension RunDraft {
     /// Why the image may be broken, although that does not take it back.
     private func doubt(about service: Service, _ probation: ImageProbation) -> String? {
         let name = service.spec.name
-        if probation.crashingReplica(of: name) != nil { return "\(name) crashes, as it did before" }
+        if probation.crashingReplica(of: service.spec) != nil { return "\(name) crashes, as it did before" }
         if let deaf = tables.deafTasks(of: service, now: now).first { return Self.text(ofLost: deaf.ports, of: name) }
         if tables.isFailing(service, at: now) { return "\(name) is down or has just crashed" }
         let faults = tables.entryNodes.flatMap { $0.description?.frontDoor.failingRoutes ?? [] }
@@ -126,9 +127,10 @@ extension ImageProbation {
         String(task[..<(task.lastIndex(of: ".") ?? task.endIndex)])
     }
 
-    fileprivate func crashingReplica(of service: String) -> String? {
-        let replicas = crashes.filter { $0.hasPrefix(service + ".") }.map(Self.replica)
-        return replicas.first { own in replicas.count { $0 == own } >= ProbationLimits.crashes }
+    fileprivate func crashingReplica(of service: ServiceSpec) -> String? {
+        let rule: CrashRule = .probation(service.task.restart)
+        let replicas = crashes.filter { $0.hasPrefix(service.name + ".") }.map(Self.replica)
+        return replicas.first { own in rule.keepsCrashing(after: replicas.count { $0 == own }) }
     }
 
     /// Judges each crash once, and keeps only as many as a verdict needs.
@@ -139,7 +141,7 @@ extension ImageProbation {
             return
         }
         let earlier = crashes.count { Self.replica(of: $0) == Self.replica(of: task) }
-        if earlier == 0 ? crashes.count < ImageUpdateLimits.countedCrashes : earlier < ProbationLimits.crashes {
+        if earlier == 0 ? crashes.count < ImageUpdateLimits.countedCrashes : earlier < CrashRule.probationCrashes {
             crashes.append(task)
         }
     }

@@ -38,14 +38,15 @@ struct CrashWatch: Sendable {
             (awaited, changedAt) = (open.map(\.name), date)
             early = Set(services.flatMap(\.facts.tasks).filter { $0.state >= .starting }.map(\.id))
         }
+        let rule: CrashRule = .firstStart()
         var reasons: [String: String] = [:]
         for service in services where created.contains(service.name) {
-            for task in service.facts.tasks where task.state == .failed && task.knownCause?.isMachineLoss != true {
+            for task in service.facts.tasks where rule.isCrash(CrashRule.Run(task)) {
                 if date - changedAt < grace { early.insert(task.id) }
                 let replica = [service.name, task.replica]
                 failures[replica, default: []].insert(task.id)
                 let count = failures[replica, default: []].count
-                guard count >= WaitLimits.earlyFailures, !early.contains(task.id), task.knownCause != .bindMissing
+                guard rule.keepsCrashing(after: count), !early.contains(task.id), task.knownCause != .bindMissing
                 else { continue }
                 let others = services.count > 1 ? ", the last time with no other service left to wait for" : ""
                 reasons[service.name] = "\(task.name) failed \(count) times\(others): " + task.error(or: "failed")

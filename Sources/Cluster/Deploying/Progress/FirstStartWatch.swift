@@ -56,14 +56,13 @@ public struct FirstStartWatch: Sendable {
             return
         }
         let tasks = service.tasks.filter(\.isCurrent)
-        for task in tasks where task.state == .failed {
-            guard isNew && countsAllFailures || uptime(of: task) >= WaitLimits.settleTime, !hasPeers,
-                uptime(of: task) < period
-            else { continue }
+        let rule: CrashRule = .firstStart(within: period)
+        for task in tasks where rule.isCrash(CrashRule.Run(task, length: uptime(of: task))) {
+            guard isNew && countsAllFailures || uptime(of: task) >= WaitLimits.settleTime, !hasPeers else { continue }
             failures[task.replica, default: []].insert(task.id)
-            guard failures[task.replica, default: []].count >= WaitLimits.earlyFailures else { continue }
+            guard rule.keepsCrashing(after: failures[task.replica, default: []].count) else { continue }
             progress.verdict = .failed(
-                "\(task.name) failed \(WaitLimits.earlyFailures) times within \(period.inSeconds) of its start: "
+                "\(task.name) failed \(rule.limit) times within \(period.inSeconds) of its start: "
                     + task.error(or: "failed"))
             return
         }

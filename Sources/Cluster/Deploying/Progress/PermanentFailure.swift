@@ -8,7 +8,7 @@ enum PermanentFailure {
         let policy = service.restart
         let open = Set(service.tasks.filter { $0.isCurrent && $0.isWanted && !$0.state.isTerminal }.map(\.replica))
         for ended in endedTasks(of: service).replicas {
-            if endsAtOnce(ended, policy) {
+            if CrashRule.briefRuns(policy).keepsCrashing(ended.map { CrashRule.Run($0) }) {
                 return
                     "its program exits with 0 and is started again and again. If it is to run once, set `restart: \"no\"` "
                     + "(--restart-condition none), or make it a job; otherwise keep the program in the foreground"
@@ -39,16 +39,6 @@ enum PermanentFailure {
                 let end = task.since
             else { return true }
             return end >= update
-        }
-    }
-
-    /// Whether a replica that is always restarted has exited with 0 right after each of its last starts.
-    private static func endsAtOnce(_ ended: [TaskFacts], _ policy: RestartPolicy) -> Bool {
-        guard policy.condition == .any, ended.count >= WaitLimits.briefRuns else { return false }
-        return ended.suffix(WaitLimits.briefRuns).allSatisfy { task in
-            guard task.state == .complete, let start = task.createdAt, let end = task.since else { return false }
-            // A program that runs longer than the settling time does work, and is meant to be restarted.
-            return end - start <= policy.delay + WaitLimits.settleTime
         }
     }
 

@@ -1,5 +1,6 @@
 public import ClusterModel
 import ClusterState
+import Deploying
 import Primitives
 
 /// Reads from the tasks of a service with writable data how far its present version has come.
@@ -53,7 +54,7 @@ struct DataService {
     }
 
     private var failures: [ClusterTask] {
-        tasks.filter { service.hasEndedBadly($0) && $0.status.cause?.isMachineLoss != true || $0.answersWrongly }
+        tasks.filter { service.hasCrashedInUpdate($0) || $0.answersWrongly }
     }
 
     /// The live tasks, except for the restarts of failed ones since that time. A crash loop would otherwise start for ever.

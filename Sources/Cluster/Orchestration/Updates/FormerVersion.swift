@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Deploying
 import Primitives
 
 /// The last working version of a service whose update is paused or tests a canary. The new version has failed, or has
@@ -33,7 +34,7 @@ struct FormerVersion {
         let former = tables.tasks(of: service.id).filter { isOutdated($0) && $0.spec.makesSameTask(as: previous) }
         if former.contains(where: { hasLostVolume($0, in: $0.slotKey) }) { return false }
         // A crash loop has a task that runs for a moment, or waits for its start.
-        let crashes = former.filter { service.hasEndedBadly($0) && $0.status.cause?.isMachineLoss != true }
+        let crashes = former.filter(service.hasCrashedInUpdate)
         let began: Timestamp = service.update?.startedAt ?? .zero
         return former.contains { task in
             // The previous spec may be that of a superseded update, whose tasks were only prepared or never placed.

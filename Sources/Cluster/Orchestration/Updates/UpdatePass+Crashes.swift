@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Deploying
 import Primitives
 
 /// The default end of a failed update: a service whose new task crashes or is rejected goes back by itself.
@@ -15,8 +16,7 @@ extension UpdatePass {
     func response(toFailureOf task: ClusterTask) -> FailureResponse {
         if service.spec.update.failureAction == .rollback { return .rollBack }
         // A task that is only slow, or finds no node, has not ended.
-        let hasCrashed: Bool = service.hasEndedBadly(task) && task.status.cause?.isMachineLoss != true
-        guard service.spec.undoesCrashes, hasCrashed || isMutant("SLOW_START_UNDONE"),
+        guard service.spec.undoesCrashes, service.hasCrashedInUpdate(task) || isMutant("SLOW_START_UNDONE"),
             !tables.isUndoneByDeployment(service), formerVersionCanReturn
         else { return .pause }
         let others = progress.slots.filter { slot in

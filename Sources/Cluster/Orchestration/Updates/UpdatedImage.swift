@@ -9,8 +9,6 @@ public enum ProbationLimits {
     public static let period = Duration.seconds(300)
     /// How long it may take to listen where its predecessor did.
     public static let listenTimeout = Duration.seconds(120)
-    /// Crashes of one replica that fail it.
-    public static let crashes = 2
     /// A predecessor that has crashed within this time says that crashes are not the new image's fault.
     static let steadyTime = Duration.seconds(3600)
     /// How long a server may take to listen again after its task was replaced.
@@ -44,8 +42,7 @@ extension Service {
 
     /// Whether a task of the present version has ended by its program's fault.
     fileprivate func hasCrashed(_ task: ClusterTask) -> Bool {
-        task.serviceVersion == taskVersion && hasEndedBadly(task) && task.status.state != .rejected
-            && task.status.cause?.isMachineLoss != true && ![.stopped, .networkEnded].contains(task.status.cause)
+        task.serviceVersion == taskVersion && CrashRule.probation(spec.task.restart).isCrash(CrashRule.Run(task))
     }
 }
 
@@ -162,9 +159,6 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
-    /// The task's creation, or the end of its restart delay.
-    public var dueAt: Timestamp { max(meta.createdAt, notBefore ?? .zero) }
-
     /// Whether one of these ports is published or routed.
     public func isCutOff(at lost: [UInt16]) -> Bool {
         !entryPorts(in: status.container).union(ports.map(\.targetPort)).isDisjoint(with: lost)

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Deploying
 import DockerSchema
 import Primitives
 
@@ -30,7 +31,7 @@ struct TaskFailures: Sendable {
     mutating func entries(for problems: [Problem], in tables: ClusterTables, now: Timestamp) -> (
         entries: [HistoryEntry], tasks: [TaskID: ClusterTask]
     ) {
-        series = series.filter { now - $0.value.last <= ProblemLimits.loopRunTime }
+        series = series.filter { now - $0.value.last <= CrashRule.loopWindow }
         var entries: [HistoryEntry] = []
         var tasks: [TaskID: ClusterTask] = [:]
         for root in problems {

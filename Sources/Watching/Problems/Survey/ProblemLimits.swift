@@ -16,12 +16,6 @@ enum ProblemLimits {
     static let obstacleGrace = Duration.seconds(10)
     /// Time for pulling an image and starting, without an error.
     static let startGrace = Duration.seconds(600)
-    /// Consecutive crashes of one replica that are a loop.
-    static let loopCrashes = 3
-    /// A task that ran longer than this is not part of a loop.
-    static let loopRunTime = Duration.seconds(300)
-    /// A task that exits with 0 sooner than this has crashed too, unless its service sets a long restart delay.
-    static let earlyExitTime = Duration.seconds(10)
     /// Minimum running time that ends a loop.
     static let recoveryTime = Duration.seconds(30)
     /// How long a kill for memory, and an automatic rollback, stay in the list.

@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import ClusterState
+import Deploying
 import DockerSchema
 import Orchestration
 import Primitives
@@ -325,7 +326,7 @@ extension ProblemSurvey {
         if progress.isOver { return [] }
         let repeated = replicas.compactMap { replica -> ClusterTask? in
             let failures = replica.ended.prefix { $0.isFailedOrRejected }
-            return failures.count >= ProblemLimits.loopCrashes ? failures.first : nil
+            return failures.count >= CrashRule.repeatedCrashes ? failures.first : nil
         }
         if !repeated.isEmpty { return repeated }
         let earlier = tables.tasks(of: job.id).filter {

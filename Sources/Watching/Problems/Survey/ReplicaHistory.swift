@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Deploying
 import Orchestration
 import Primitives
 
@@ -35,19 +36,20 @@ struct ReplicaHistory {
     /// The latest consecutive failures, newest first, back to the end of a task that had run for long.
     var failures: [ClusterTask] {
         let all = Array(ended.prefix { $0.isFailedOrRejected })
-        return all.firstIndex { $0.lifetime > ProblemLimits.loopRunTime }.map { Array(all[...$0]) } ?? all
+        return all.firstIndex { $0.lifetime > CrashRule.loopWindow }.map { Array(all[...$0]) } ?? all
     }
 
     /// The crashes of a loop, newest first; empty if there is none. A loop lasts while a task runs between two crashes,
     /// until that has run twice as long as the last ones.
     func crashLoop(at now: Timestamp) -> [ClusterTask] {
-        let crashes = Array(ended.prefix { $0.hasCrashed })
-        guard crashes.count >= ProblemLimits.loopCrashes else { return [] }
+        let rule: CrashRule = .loop(current.spec.restart)
+        let crashes: [ClusterTask] = rule.series(in: ended)
+        if crashes.isEmpty { return [] }
         let attempts = current.spec.restart.maxAttempts
         // A replica that has used up its restarts is missing instead.
         if current.status.state.isTerminal, attempts > 0, UInt64(crashes.count) > attempts { return [] }
         guard current.status.state == .running else { return crashes }
-        let longest: Duration = crashes.prefix(ProblemLimits.loopCrashes).map(\.lifetime).max() ?? .zero
+        let longest: Duration = crashes.prefix(rule.limit).map(\.lifetime).max() ?? .zero
         return now - current.status.stateSince > max(ProblemLimits.recoveryTime, longest * 2) ? [] : crashes
     }
 }
@@ -56,16 +58,6 @@ extension ClusterTask {
     var isFailedOrRejected: Bool { status.state == .failed || status.state == .rejected }
 
     var lifetime: Duration { status.timestamp - dueAt }
-
-    fileprivate var hasCrashed: Bool {
-        if status.state == .complete {
-            // A longer delay than the default declares a program that runs periodically.
-            return spec.restart.condition == .any && spec.restart.delay <= RestartPolicy().delay
-                && lifetime < ProblemLimits.earlyExitTime
-        }
-        return status.state == .failed && lifetime <= ProblemLimits.loopRunTime && status.cause?.isMachineLoss != true
-            && status.cause != .volumeMissing
-    }
 }
 
 /// Why a replica does not serve, if that is more than an ordinary start or update.
