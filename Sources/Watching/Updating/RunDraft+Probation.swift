@@ -6,9 +6,8 @@ import Primitives
 
 /// An image whose deployment has succeeded is watched for ``ProbationLimits/period``, and only then announced.
 ///
-/// Its run goes on with the next image, and leaves a copy among the watched ones. If the image fails, that copy gets a
-/// deployment which has failed already, and has only this image's changes. The leader undoes it like any other, so
-/// the images that came after it stay.
+/// Its run goes on with the next image, and leaves a copy among the watched ones. If the image fails, that copy asks the
+/// leader for a rollback of only this image's changes, so the images that came after it stay.
 extension RunDraft {
     /// Nil if there is nothing to watch, or a node cannot store that.
     mutating func beginProbation(after deployment: StoredDeployment) -> ImageUpdater.Step? {
@@ -107,16 +106,20 @@ extension RunDraft {
     private mutating func takeBack(
         _ changes: [StoredDeployment.ServiceChange], because reason: String, _ random: inout SeededRandom
     ) -> ImageUpdater.Step {
-        var failed = record(DeploymentID(using: &random))
+        var rollback: StoredDeployment = record(DeploymentID(using: &random))
         // The revision before the update may be gone. The rollback finds the former specs in the services' own histories.
         let history = RevisionHistory(ofStack: run.stack, in: tables, now: now)
-        (failed.phase, failed.rollsBack, failed.isOfImageUpdate) = (.applying, true, true)
-        (failed.returnTo, failed.changes) = (history.entries.last?.number, changes)
+        rollback.rollsBack = true
+        rollback.isOfImageUpdate = true
+        rollback.returnTo = history.entries.last?.number
+        rollback.changes = changes
         // The services keep their present numbers of replicas.
-        for index in changes.indices { failed.changes[index].replicas = nil }
-        failed.append(DeploymentEvent(.failed, "", at: .zero, .tasksFailed, reason))
-        run.deployment = failed.id
-        write.changes = history.changes(in: tables) { RevisionID(using: &random) } + [.create(.deployment(failed))]
+        for index in changes.indices { rollback.changes[index].replicas = nil }
+        rollback.cause = Cause(DeploymentCause.tasksFailed)
+        rollback.message = reason.clipped(to: DeploymentLimits.messageBytes)
+        rollback.requestRollback(now: now)
+        run.deployment = rollback.id
+        write.changes = history.changes(in: tables) { RevisionID(using: &random) } + [.create(.deployment(rollback))]
         return stored()
     }
 }

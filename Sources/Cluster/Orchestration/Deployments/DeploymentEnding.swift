@@ -1,7 +1,7 @@
-import ClusterModel
+public import ClusterModel
 import ClusterState
 import Deploying
-import Primitives
+public import Primitives
 
 /// The shell of the ``DeploymentMachine/Ending``, for a deployment whose client has detached or is gone, and whose plan
 /// is executed. One that has written all services is watched first, unless its client has left a verdict.
@@ -171,10 +171,7 @@ struct DeploymentEnding {
         }
         if isTakenOver || isMutant("HALF_STACK_KEPT") && deployment.phase == .applying { return .blocked(.rival) }
         var next = failed
-        var step = StoredDeployment.Step(.rollback)
-        (step.state, step.began) = (.running, now - deployment.meta.createdAt)
-        (next.client, next.steps) = (.detached, next.steps + [step])
-        next.enter(.rollingBack, now: now)
+        next.requestRollback(now: now)
         return .write([.update(next)])
     }
 
@@ -289,6 +286,16 @@ struct DeploymentEnding {
 }
 
 extension StoredDeployment {
+    /// Asks the leader to undo its changes. Its cause and message say why.
+    public mutating func requestRollback(now: Timestamp) {
+        var step = Step(.rollback)
+        step.state = .running
+        step.began = now - meta.createdAt
+        steps.append(step)
+        client = .detached
+        enter(.rollingBack, now: now)
+    }
+
     /// Whether its client has watched the services, and found that they stay. It then has a cause only if services that
     /// it has not changed still fail.
     fileprivate var standsByVerdict: Bool {

@@ -64,7 +64,9 @@ import Testing
         #expect(world.running("shop_web") == "one" && world.hold("shop_web") == .failed && kinds == [.failed])
         #expect(try world.spec("shop_web").mode == .replicated(3))
         #expect(world.notices.first?.summary.hasSuffix("the former image runs") == true)
-        let message = try #require(world.tables.deployments(ofStack: "shop").last?.message)
+        let rollback: StoredDeployment = try #require(world.tables.deployments(ofStack: "shop").last)
+        #expect(rollback.isRolledBack && rollback.events.isEmpty && rollback.steps.map(\.kind) == [.rollback])
+        let message: String = rollback.message
         #expect(message.contains("has crashed 2 times") && message.hasSuffix("The former image is back."))
     }
 
