@@ -42,6 +42,8 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     }
     /// Whether the client has lost touch with a deployment that the leader may still execute.
     package var isLeftToLeader = false
+    /// Whether a repository sends more than the limit, so that another attempt would fail too.
+    package var isTooLarge: Bool = false
     /// Set if the daemon went away.
     package var disconnection: Disconnection?
 

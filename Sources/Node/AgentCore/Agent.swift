@@ -440,9 +440,8 @@ public struct Agent: Sendable {
         if wasUnhealthy {
             status.state = .failed
             status.statedCause = record.status.statedCause == .missingCheck ? .missingCheck : Cause(TaskCause.unhealthy)
-            let error = record.status.error
-            let output = record.status.cause == .unhealthy ? error.dropFirst(Agent.unhealthy.count) : ""
-            status.setError("task: \(Agent.unhealthy) (exit \(exit.code))", quoting: String(output))
+            let output: String = record.status.cause == .unhealthy ? record.status.quote : ""
+            status.setError("task: \(Agent.unhealthy) (exit \(exit.code))", quoting: output)
         } else if record.isWantedRunning, record.phase == .stopping {
             status.setError(record.status.unquotedError, quoting: record.status.quote)
             status.statedCause = record.status.statedCause

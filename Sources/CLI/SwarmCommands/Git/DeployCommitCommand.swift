@@ -40,7 +40,7 @@ struct DeployCommitCommand: EngineCommand {
                 ? repository.facts(of: job.Commit) : repository.fetch(branch: job.Branch, from: job.URL)
         } catch let failure as CommandFailure {
             // Fetching the same commit again would not make it smaller.
-            if failure == GitRepository.tooLarge { return await deployment.run(refusal: failure) }
+            if failure.isTooLarge { return await deployment.run(refusal: failure) }
             return CommitReport(Outcome: .unreachable, Commit: job.Commit, Message: failure.message)
         }
         return await deployment.run()

@@ -19,9 +19,13 @@ struct GitRepository: Sendable {
     /// Checks out each file as it is stored, so that the listing's sizes and object names describe the checkout.
     private static let attributes = "* -text -ident -filter -working-tree-encoding\n"
 
-    static let tooLarge = CommandFailure(
-        "the repository sends more than the limit of \(CommitLimits.packBytes >> 20) MiB: keep large files in images or "
-            + "volumes")
+    static var tooLarge: CommandFailure {
+        var failure = CommandFailure(
+            "the repository sends more than the limit of \(CommitLimits.packBytes >> 20) MiB: keep large files in "
+                + "images or volumes")
+        failure.isTooLarge = true
+        return failure
+    }
 
     private var packFolder: String { path + "/objects/pack" }
 
