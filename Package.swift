@@ -92,11 +92,12 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
-        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "CFanotify", "WorkerNode",
+        "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "CFanotify", "VolumeStore", "TaskLogs",
+        "WorkerNode", "NodeProbes",
     ],
     "Watching": ["Following", "Updating", "Problems"],
     "API": ["EngineAPI", "BuildKitAPI"],
-    "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
+    "Daemon": ["ManagerNode", "LocalContainers", "LogReading", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
         "SwarmCommands", "Applications", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
@@ -315,7 +316,7 @@ let drivers: [Target] = [
         "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
         for: .size),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
-    module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
+    module("TreeSync", ["Primitives", "ClusterModel", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
@@ -439,20 +440,37 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", "ConnectionFaults",
             "CLinux", "CArchive", logging, nioCore, nioPosix, nioSSL,
         ]),
+    module(
+        "VolumeStore",
+        [
+            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "LaunchProtocol",
+            "ContainerRuntime", "DockerSchema", "ImageStore", "CLinux", "ContainerInit", "TreeSync", logging, nioCore,
+            nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
+        ], for: .none),
+    module(
+        "TaskLogs",
+        ["Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", "ContainerRuntime", "DockerSchema", logging],
+        for: .size),
     systemLibrary("CFanotify"),
     module(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
-            "ConnectionFaults", "CArchive", "ContainerInit", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix,
-            "LogForwarding", "ContainerFiles", "CFanotify", nioSSL, asyncHTTPClient, nioHTTP1,
+            "TreeSync", "Restic", "LogForwarding", "ContainerFiles", "CFanotify", "VolumeStore", "TaskLogs", grpc,
+            logging,
+        ], for: .none),
+    module(
+        "NodeProbes",
+        [
+            "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "LaunchProtocol", "ContainerRuntime",
+            "WorkerNode", logging,
         ], for: .size),
     tests(
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ContainerRuntime",
-            "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding", logging,
+            "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding", "VolumeStore", "TaskLogs", logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
     module(
@@ -527,6 +545,19 @@ let shells: [Target] = [
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,
         ]),
     module(
+        "LocalContainers",
+        [
+            "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "LaunchProtocol", "ContainerRuntime",
+            "DockerSchema", "ImageStore", "NodeNetwork", "VolumeStore", "WorkerNode", "EngineAPI", "TaskLogs",
+            "NodeProbes", "ContainerFiles", "Dockerfile", "ImageBuild", logging, nioPosix,
+        ], for: .size),
+    module(
+        "LogReading",
+        [
+            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "ContainerRuntime",
+            "ClusterWire", "DockerSchema", "DoorProxy", "EngineAPI", "ManagerNode", "TaskLogs", "WorkerNode", grpc,
+        ], for: .size),
+    module(
         "NodeDaemon",
         [
             "Following", "Updating", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
@@ -535,15 +566,16 @@ let shells: [Target] = [
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
             "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
-            nioPosix, x509, "ProcessKeeping", "DoorProxy",
-        ], for: .size),
+            nioPosix, x509, "ProcessKeeping", "ConnectionFaults", "VolumeStore", "LocalContainers", "LogReading",
+            "TaskLogs", "NodeProbes",
+        ], for: .none),
     tests(
         "NodeDaemon",
         [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "LaunchProtocol",
             "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterWire", "OverlayProtocol", "DockerSchema",
-            "EngineAPI", "AgentCore", "WorkerNode", logging, x509,
+            "EngineAPI", "AgentCore", "WorkerNode", "LocalContainers", "LogReading", "NodeProbes", logging, x509,
         ]),
     program(
         "swarmd",

@@ -4,6 +4,7 @@ import ClusterState
 import ClusterWire
 import DurableLog
 import EngineAPI
+import LocalContainers
 import Logging
 import ManagerNode
 import Primitives

@@ -7,6 +7,7 @@ import EngineAPI
 import FoundationEssentials
 import Glibc
 import LinuxSystem
+import LocalContainers
 public import Logging
 import ManagerNode
 import NodeNetwork
@@ -232,7 +233,9 @@ public actor Daemon {
             let keeping = Task { await keeper.run() }
             defer { keeping.cancel() }
             let routing = Task {
-                await self.machine.networks.exchangeRoutes(through: runtime.worker, self.machine.shortfalls) {
+                await self.machine.networks.exchangeRoutes(through: runtime.worker) {
+                    self.machine.shortfalls.all
+                } onLearning: {
                     runtime.manager?.remember(clusterRoutes: $0)
                 }
             }

@@ -5,6 +5,7 @@ public import EngineAPI
 import Glibc
 import ImageStore
 import LinuxSystem
+import LocalContainers
 public import Primitives
 import WorkerNode
 

@@ -5,11 +5,14 @@ import Consensus
 import DurableLog
 import GRPCCore
 import LinuxSystem
+import LocalContainers
+import LogReading
 import Logging
 import ManagerNode
 import NodeNetwork
 import Primitives
 import Synchronization
+import VolumeStore
 import WorkerNode
 
 /// The running parts of a cluster member: its listener, its agent and, if it has that role, its manager.
@@ -216,8 +219,9 @@ final class NodeRuntime: Sendable {
             onRefusal: { [log, complaints = RepeatedLogFilter()] refusal in
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
-            services: worker.services(tasks) + [
-                tasks.imageService, transfers.service, backups.service, worker.leases.service, announcement,
+            services: [
+                LogService(runtime: tasks), tasks.imageService, transfers.service, backups.service,
+                worker.leases.service, announcement,
             ] + slot.services,
             links: slot.links,
             tunnels: tunnels, carriesCalls: { [worker] in worker.leases.hiddenGrantors.contains($0) },

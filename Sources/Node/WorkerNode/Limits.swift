@@ -80,10 +80,4 @@ enum WorkerLimits {
     static let healthLogProbes = 5
     /// Maximum bytes per message when sending a blob to another node.
     static let blobPieceBytes = 256 << 10
-    /// A message of log lines is sent when it has reached this size. Matches of a search are whole lines, however long.
-    static let logMessageBytes = 1 << 20
-    /// Interval of the empty messages in a followed log, by which a manager sees that an unfinished line has paused.
-    static let logTickInterval = Duration.seconds(5)
-    /// Maximum log lines per message to a manager.
-    static let logLinesPerMessage = 100
 }

@@ -7,6 +7,7 @@ public import Logging
 import NodeNetwork
 public import Primitives
 import Synchronization
+import VolumeStore
 
 /// A node's agent: keeps its tasks in the state that the managers want, with or without a connection to them.
 public actor Worker {
@@ -326,13 +327,7 @@ public actor Worker {
 
     private func updateNetworks() {
         // Before the last part of the first assignments the view is empty, and would take the networks away.
-        guard !networkUpdates.isUnderWay, let httpOrders = agent.httpOrders else { return }
-        var view = NetworkView(
-            networks: agent.networks.values.sorted { $0.id < $1.id },
-            endpoints: agent.routedEndpoints(),
-            services: agent.services.sorted { $0.key < $1.key }.map(\.value),
-            peers: agent.peers.values.sorted { $0.node < $1.node },
-            httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))
+        guard !networkUpdates.isUnderWay, var view = agent.networkView() else { return }
         view.isolatesIngress = isolatesIngress
         switch networkUpdates.step(to: view) {
         case .done: answer(unanswered, in: sessionCount)
@@ -774,12 +769,6 @@ extension Worker {
     }
 
     func onHandover(awaited: [String]) { handoverAnswer = awaited }
-}
-
-extension Failure {
-    init(wrapping error: any Error) {
-        self = error as? Failure ?? Failure(error is LaunchFailure ? .failedPrecondition : .internal, "\(error)")
-    }
 }
 
 extension NodeVolume {

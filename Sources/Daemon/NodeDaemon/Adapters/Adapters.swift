@@ -4,33 +4,10 @@ import EngineAPI
 import ImageBuild
 import ImageStore
 import LinuxSystem
+import LocalContainers
 import Primitives
 import Synchronization
 import WorkerNode
-
-/// Gives access to the node's tasks and plain containers, for example to find out which images are in use. After the
-/// node has left a cluster, it still holds the tasks of that cluster.
-final class RunningTasks: Sendable {
-    private let tasks = Mutex<ContainerTasks?>(nil)
-    private let plainContainers = Mutex<PlainContainers?>(nil)
-
-    var plain: PlainContainers? { plainContainers.withLock { $0 } }
-    func set(_ new: PlainContainers) { plainContainers.withLock { $0 = new } }
-    var current: ContainerTasks? { tasks.withLock { $0 } }
-    func set(_ new: ContainerTasks) { tasks.withLock { $0 = new } }
-
-    /// The containers of tasks, running or exited.
-    var containers: [TaskContainer] {
-        guard let tasks = current else { return [] }
-        return tasks.recordsOfContainers.map { TaskContainer(id: $0.id, record: $0.record, tasks: tasks) }
-    }
-
-    /// - Parameter id: 64 hexadecimal digits.
-    func container(_ id: String) -> TaskContainer? {
-        guard let tasks = current, let record = tasks.record(ofContainer: id) else { return nil }
-        return TaskContainer(id: id, record: record, tasks: tasks)
-    }
-}
 
 /// The API's view of the node's images.
 final class ImageAdapter: ImagePort {

@@ -6,6 +6,7 @@ import DurableLog
 import EngineAPI
 import GRPCCore
 import LinuxSystem
+import LogReading
 import Logging
 import ManagerNode
 import NIOCore

@@ -6,8 +6,10 @@ import DockerSchema
 import EngineAPI
 import ImageStore
 import LinuxSystem
+import LocalContainers
 import Primitives
 import Synchronization
+import VolumeStore
 import WorkerNode
 
 /// The API's access to the files of plain containers and task containers.

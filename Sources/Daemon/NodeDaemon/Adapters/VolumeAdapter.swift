@@ -2,6 +2,7 @@ import ClusterModel
 import ContainerFiles
 import EngineAPI
 import LinuxSystem
+import VolumeStore
 import WorkerNode
 
 /// The API's view of the node's volumes.

@@ -6,21 +6,25 @@ import EngineAPI
 import ImageBuild
 import ImageStore
 import LinuxSystem
+import LocalContainers
 import Logging
 import Primitives
 import Synchronization
+import TaskLogs
 import WorkerNode
 
 /// The API's view of this node's builds.
 final class BuildAdapter: BuildPort {
     private let opened = Mutex<ImageBuilder?>(nil)
     private let maker: ContainerMaker
+    private let images: ImageAdapter
     private let keptLogs: KeptLogs
     private let events: EventHub
     private let log: Logger
 
-    init(maker: ContainerMaker, keptLogs: KeptLogs, events: EventHub, log: Logger) {
+    init(maker: ContainerMaker, images: ImageAdapter, keptLogs: KeptLogs, events: EventHub, log: Logger) {
         self.maker = maker
+        self.images = images
         self.keptLogs = keptLogs
         self.events = events
         self.log = log
@@ -43,13 +47,13 @@ final class BuildAdapter: BuildPort {
         request.confinement = order.confinement
         request.isForDeployment = order.isForDeployment
         let preface = UploadPreface()
-        await maker.images.makeRoom()
+        await images.makeRoom()
         var source: BuildSource
         do {
             source = try await builder.receive(order.hasPreface ? PrefacedBody(body: body, preface: preface) : body)
         } catch let failure as Failure where failure.code == .resourceExhausted {
             // The client's next attempt finds room.
-            await maker.images.makeRoom(isFull: true)
+            await images.makeRoom(isFull: true)
             throw failure
         }
         var given = GivenCredentials()

@@ -4,6 +4,7 @@ import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
+import NodeProbes
 import Primitives
 import ProcessKeeping
 import Synchronization

@@ -2,6 +2,7 @@ import AgentCore
 import ClusterModel
 import LinuxSystem
 import Primitives
+import VolumeStore
 import WorkerNode
 
 /// Measures in the background what fills a disk, and only while that is short of space or inodes.

@@ -1,7 +1,9 @@
 import ClusterModel
 import ContainerRuntime
 import LinuxSystem
+import LocalContainers
 import NodeNetwork
+import NodeProbes
 import Primitives
 import Synchronization
 import WorkerNode

@@ -5,8 +5,11 @@ import Dockerfile
 import EngineAPI
 import ImageStore
 import LinuxSystem
+import LocalContainers
 import Logging
 import Primitives
+import TaskLogs
+import VolumeStore
 import WorkerNode
 
 /// Removes ended tasks' containers, unneeded images, build cache and kept logs when the disk fills up, and enforces

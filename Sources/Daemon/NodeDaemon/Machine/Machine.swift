@@ -9,12 +9,17 @@ import Glibc
 import ImageBuild
 import ImageStore
 import LinuxSystem
+import LocalContainers
+import LogReading
 import Logging
 import NodeNetwork
+import NodeProbes
 import OverlayProtocol
 import Primitives
 import Synchronization
+import TaskLogs
 import Telemetry
+import VolumeStore
 import WorkerNode
 
 /// This machine's images, volumes, containers and host information.
@@ -33,7 +38,7 @@ final class Machine: NodePort {
     var taskContainers: [TaskContainer] { tasks.containers }
     private let events: EventHub
     private let plain: PlainContainers
-    var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images, execs: execs) }
+    var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images.store, execs: execs) }
     private let execs = ExecTable()
     let shortfalls = ShortfallWatch()
     private let fileWork: ContainerFiles
@@ -74,11 +79,12 @@ final class Machine: NodePort {
         let appArmor = AppArmor(marker: "\(settings.state)/apparmor-default")
         runtime = try settings.runtime(for: "tasks", appArmor: appArmor)
         plain = try PlainContainers(
-            settings: settings, images: images, volumes: nodeVolumes, networks: networks, tasks: tasks, events: events,
-            appArmor: appArmor, log: log)
+            runtime: try settings.runtime(for: "containers", appArmor: appArmor),
+            folder: "\(settings.state)/engine/containers", sockets: settings.sockets, logs: settings.logs,
+            images: images.store, volumes: nodeVolumes, networks: networks, tasks: tasks, events: events, log: log)
         engineID = Machine.engineID(folder: "\(settings.state)/engine", log)
         keptLogs = try KeptLogs(folder: "\(settings.state)/logs", log: log)
-        builds = BuildAdapter(maker: plain.maker, keptLogs: keptLogs, events: events, log: log)
+        builds = BuildAdapter(maker: plain.maker, images: images, keptLogs: keptLogs, events: events, log: log)
         tasks.set(plain)
     }
 
@@ -230,20 +236,13 @@ final class Machine: NodePort {
         withUnsafeBytes(of: tuple) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
     }
 
-    static var cpus: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
-    /// In LXC, only /proc/meminfo has the node's own memory: sysconf reports that of the host.
-    static var memoryBytes: Int64 {
-        MachineFigures.sizes(in: (try? File.readText("/proc/meminfo")) ?? "")["MemTotal"].map { Int64(clamping: $0) }
-            ?? Int64(sysconf(Int32(_SC_PHYS_PAGES))) * Int64(sysconf(Int32(_SC_PAGESIZE)))
-    }
-
     func description() async throws -> NodeDescription {
         var name = utsname()
         uname(&name)
         return NodeDescription(
             hostname: text(of: name.nodename), architecture: text(of: name.machine),
             resources: Resources(
-                nanoCPUs: Int64(Machine.cpus) * 1_000_000_000, memoryBytes: Machine.memoryBytes,
+                nanoCPUs: Int64(MachineSize.cpus) * 1_000_000_000, memoryBytes: MachineSize.memoryBytes,
                 generic: settings.genericResources),
             engineVersion: Machine.engineVersion, engineLabels: settings.labels)
     }
@@ -254,7 +253,7 @@ final class Machine: NodePort {
         let release = (try? File.readText("/etc/os-release")) ?? ""
         let system = release.split(separator: "\n").first { $0.hasPrefix("PRETTY_NAME=") }
         var facts = NodeFacts(
-            hostname: text(of: name.nodename), cpus: Machine.cpus, memoryBytes: Machine.memoryBytes,
+            hostname: text(of: name.nodename), cpus: MachineSize.cpus, memoryBytes: MachineSize.memoryBytes,
             kernelVersion: text(of: name.release),
             operatingSystem: system.map { $0.dropFirst("PRETTY_NAME=".count).filter { $0 != "\"" } } ?? "Linux",
             architecture: text(of: name.machine),

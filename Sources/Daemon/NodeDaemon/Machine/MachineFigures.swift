@@ -1,7 +1,9 @@
 import EngineAPI
 import Glibc
 import LinuxSystem
+import LocalContainers
 import NodeNetwork
+import NodeProbes
 import Primitives
 
 /// Reads machine-wide resource usage from the kernel.
@@ -18,7 +20,7 @@ enum MachineFigures {
         usage.devices = disks(
             in: (try? File.readText("/proc/diskstats")) ?? "", whole: Set((try? File.names(in: "/sys/block")) ?? []))
         var reading = MachineReading(usage: usage, disk: disk(of: folder, devices), deviceNames: devices)
-        reading.swapBytes = sizes(in: memory)["SwapTotal"] ?? 0
+        reading.swapBytes = MachineSize.sizes(in: memory)["SwapTotal"] ?? 0
         reading.containerLink = NodeNetwork.hostLink
         return reading
     }
@@ -28,7 +30,7 @@ enum MachineFigures {
     ///   - memory: /proc/meminfo (proc_meminfo(5)).
     static func usage(processors: String, memory: String, interfaces: [InterfaceCounters]) -> ContainerUsage {
         var usage = ContainerUsage()
-        usage.onlineCPUs = Machine.cpus
+        usage.onlineCPUs = MachineSize.cpus
         // In hundredths of a second: user, nice, system, idle, iowait, irq, softirq, steal.
         let line = processors.split(separator: "\n").first ?? ""
         let ticks = line.split(separator: " ").dropFirst().map { (UInt64($0) ?? 0) * 10_000_000 }
@@ -38,7 +40,7 @@ enum MachineFigures {
             usage.cpuNanoseconds = usage.userNanoseconds + usage.systemNanoseconds + ticks[7]
             usage.machineCPUNanoseconds = ticks[..<8].reduce(0, +)
         }
-        let sizes = sizes(in: memory)
+        let sizes = MachineSize.sizes(in: memory)
         let total = sizes["MemTotal"] ?? 0
         let used = total - min(total, sizes["MemFree"] ?? 0)
         let needed = total - min(total, sizes["MemAvailable"] ?? 0)
@@ -53,15 +55,6 @@ enum MachineFigures {
         usage.interfaces = interfaces.filter { $0.name != "lo" && !$0.name.hasPrefix("veth") }
             .map(ContainerUsage.Interface.init)
         return usage
-    }
-
-    static func sizes(in text: String) -> [Substring: UInt64] {
-        var sizes: [Substring: UInt64] = [:]
-        for line in text.split(separator: "\n") {
-            let words = line.split { $0 == " " || $0 == ":" }
-            if words.count > 1, let kibibytes = UInt64(words[1]) { sizes[words[0]] = kibibytes << 10 }
-        }
-        return sizes
     }
 
     /// Parses /proc/partitions: two header lines, then major, minor, size and name of each device.

@@ -8,9 +8,20 @@ extension Agent {
     /// Whether ``routedEndpoints()`` may change without new assignments.
     public var admitsOwnTasks: Bool { aloneSince != nil || !admitted.isEmpty }
 
+    /// What the node's networks should carry; nil before the last part of the first assignments.
+    public mutating func networkView() -> NetworkView? {
+        guard let httpOrders else { return nil }
+        return NetworkView(
+            networks: networks.values.sorted { $0.id < $1.id },
+            endpoints: routedEndpoints(),
+            services: services.sorted { $0.key < $1.key }.map(\.value),
+            peers: peers.values.sorted { $0.node < $1.node },
+            httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))
+    }
+
     /// The managers' endpoints, sorted, with this node's admissions. Each of those lasts until the managers have caught
     /// up, since their first assignments still show the task as starting.
-    public mutating func routedEndpoints() -> [NetworkEndpoint] {
+    mutating func routedEndpoints() -> [NetworkEndpoint] {
         var all = endpoints.sorted { $0.key < $1.key }.map(\.value.value)
         guard admitsOwnTasks else { return all }
         let former = exchange(&admitted, with: [])

@@ -3,6 +3,7 @@ public import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import VolumeStore
 
 /// The source of a bind, as backups and restores reach it.
 enum BackupFolder {

@@ -3,6 +3,7 @@ import LinuxSystem
 import Logging
 import Primitives
 import TreeSync
+import VolumeStore
 
 extension ContainerTasks {
     /// Measures volumes and folders. A freeze lasts for one walk through the tree, and for reading the files that have

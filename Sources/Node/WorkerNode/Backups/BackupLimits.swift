@@ -18,9 +18,6 @@ enum BackupLimits {
     static let abandonedTimeout = Duration.seconds(10)
     /// Timeout of each run of restic that discards a cancelled backup's inconsistent snapshots.
     static let cleanupTimeout = Duration.seconds(20)
-    /// How long a container's start waits for the backup of its unused volume to end, and how often it looks.
-    static let interruptionTimeout = Duration.seconds(2)
-    static let interruptionInterval = Duration.milliseconds(20)
     /// How often, and at which interval, a node tries to freeze a single file's writers between two commits.
     static let fileAttempts = 100
     static let fileRetryInterval = Duration.milliseconds(50)
@@ -38,5 +35,4 @@ enum BackupLimits {
     static let readBytesPerMillisecond: UInt64 = 200_000
     static let leastPause = Duration.milliseconds(50)
     static let resticPause = Duration.seconds(2)
-    static let recordBytes = 64 << 10
 }

@@ -9,6 +9,7 @@ import Primitives
 import Restic
 import Synchronization
 import TreeSync
+import VolumeStore
 
 /// One backup of a volume and its companions, which shows them at one moment. It claims no volume, because that would
 /// block a move.

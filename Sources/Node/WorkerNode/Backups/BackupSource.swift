@@ -5,6 +5,7 @@ import LinuxSystem
 import Primitives
 import Restic
 import TreeSync
+import VolumeStore
 
 /// One volume of a ``BackupRun``, with its repository opened.
 struct BackupSource: Sendable {

@@ -5,6 +5,7 @@ import Logging
 import Primitives
 import Synchronization
 import TreeSync
+import VolumeStore
 
 /// Answers the managers' ``BindSurvey``. Each source has a thread, because a disk may hang or have millions of files. A
 /// reading that outlasts its question goes on, and answers the next one.

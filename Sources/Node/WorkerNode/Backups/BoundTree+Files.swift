@@ -4,6 +4,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 import TreeSync
+import VolumeStore
 
 extension BoundSource {
     func open(at path: String) throws -> SharedDescriptor {

@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import VolumeStore
 
 /// The activity of a bound file's writers, as the file shows it.
 enum FileActivity {

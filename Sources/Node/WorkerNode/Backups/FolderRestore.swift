@@ -4,6 +4,7 @@ import Glibc
 import LinuxSystem
 public import Primitives
 import Restic
+import VolumeStore
 
 /// Puts the backup of a created bind at its path. The folder appears by one rename, so no task sees a part of it.
 public struct FolderRestore: Sendable {

@@ -2,6 +2,7 @@ public import ClusterModel
 import LinuxSystem
 import Primitives
 import Restic
+public import VolumeStore
 
 /// The download of a volume or folder on a node that is in no cluster yet. Nothing changes before ``install(_:origin:)``.
 public struct StagedRestore: Sendable {

@@ -3,6 +3,7 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// A node's steps in a ``StackRestore``. The names on the disk show how far an interrupted step has come.
 extension VolumeBackups {

@@ -8,6 +8,7 @@ public import Logging
 import Primitives
 import Restic
 import Synchronization
+import VolumeStore
 
 /// Backs up this node's volumes, one at a time, and restores them.
 public final class VolumeBackups: Sendable {
@@ -294,7 +295,7 @@ public final class VolumeBackups: Sendable {
         defer { if order.isOfKit { update { ($0.requests, $0.requestEnd) = ($0.requests - 1, Clock.now) } } }
         let deadline = Clock.now + BackupLimits.orderTimeout
         while order.isOfKit, Clock.now < deadline, !state.withLock({ $0.orders.contains { $0.kit == order.kit } }) {
-            try await Clock.sleep(for: BackupLimits.interruptionInterval)
+            try await Clock.sleep(for: VolumeLimits.interruptionInterval)
         }
         let neighbors = await neighbors(of: order.volume) ?? []
         let group = plans(for: state.withLock { $0.orders }).filter {

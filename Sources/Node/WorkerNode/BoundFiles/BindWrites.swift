@@ -2,6 +2,8 @@ import ClusterModel
 import LinuxSystem
 import Primitives
 import Synchronization
+import TreeSync
+import VolumeStore
 
 /// Detects the first write of each task to each of its binds, after which the managers keep the task with that folder.
 ///
@@ -125,7 +127,7 @@ final class BindWrites: Sendable {
     private static func hasChanged(_ path: String, after start: Timestamp) -> Bool {
         var isChanged = VolumeWrites.changeTime(of: path) ?? .zero > start
         var left = examinedEntriesMax
-        _ = VolumeWrites.allEntries(below: path) { _, time in
+        _ = TreeTimes.allEntries(below: path) { _, time in
             isChanged = isChanged || time > start
             left -= 1
             return !isChanged && left > 0

@@ -4,6 +4,7 @@ import LinuxSystem
 import Logging
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// Finds the bound files that have been edited since their task started, so that a deployment can replace the task.
 ///

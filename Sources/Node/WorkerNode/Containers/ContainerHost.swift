@@ -8,6 +8,7 @@ import LogForwarding
 public import Logging
 public import NodeNetwork
 public import Primitives
+public import VolumeStore
 
 /// The networks for one kind of container: the cluster's for tasks, this machine's for plain containers.
 public protocol ContainerNetworks: Sendable {
@@ -27,6 +28,9 @@ extension ClusterNetwork: ContainerNetworks {}
 /// Each kind has its own host, with separate runtime directories, so that neither removes the other's containers as
 /// unknown.
 public struct ContainerHost: Sendable {
+    /// A file in a container's folder with the reason for which it has no user namespace.
+    package static let refusalFile = "userns-refusal"
+
     private let owner: VolumeUser.Kind
     public let runtime: ContainerRuntime
     public let volumes: NodeVolumes
@@ -132,7 +136,7 @@ public struct ContainerHost: Sendable {
         let container = try await runtime.create(configuration, keepsContent: keepsContent)
         // Without this file, advice refers to the log.
         let folder = runtime.folder(of: configuration.id)
-        try? File.replace("\(folder)/\(TaskShortfalls.refusalFile)", with: Array(obstacle.utf8), isDurable: false)
+        try? File.replace("\(folder)/\(Self.refusalFile)", with: Array(obstacle.utf8), isDurable: false)
         return container
     }
 

@@ -1,6 +1,7 @@
 public import ClusterModel
 import ImageStore
 public import Primitives
+public import VolumeStore
 
 /// Maps the mounts in task specs to volumes. A plain container is a task without a service.
 extension NodeVolumes {

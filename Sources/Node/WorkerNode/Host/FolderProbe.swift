@@ -6,7 +6,7 @@ import Synchronization
 
 /// Answers the managers' questions about this node's paths. Each path is read on a thread of its own, because a share
 /// may hang.
-final class FolderProbe: Sendable {
+package final class FolderProbe: Sendable {
     /// A path stays unknown after this time. It is shorter than the managers' timeouts.
     private static let timeout = Duration.seconds(2)
     private static let pollInterval = Duration.milliseconds(2)
@@ -63,7 +63,7 @@ final class FolderProbe: Sendable {
     }
 
     /// The mount points that the machine has, and those of fstab that it lacks.
-    struct Disks: Sendable {
+    package struct Disks: Sendable {
         let mounted: [[Substring]]
         let unmounted: [[Substring]]
         /// The mount points of file systems that other machines may have too.
@@ -84,7 +84,9 @@ final class FolderProbe: Sendable {
         }
 
         /// The mount points of fstab, except for the root.
-        static func entries(of fstab: String, present: [[Substring]]) -> [(names: [Substring], isAutomatic: Bool)] {
+        package static func entries(of fstab: String, present: [[Substring]]) -> [(
+            names: [Substring], isAutomatic: Bool
+        )] {
             fstab.split(separator: "\n").compactMap { line in
                 let fields = line.split(whereSeparator: \.isWhitespace)
                 guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "swap" else {

@@ -7,6 +7,7 @@ import ImageStore
 import LinuxSystem
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// Fetches and keeps the images of the tasks that would start on this node's standby copies, and reports missing ones.
 /// A registry may be away on the day of the takeover, or may have run on the lost node.

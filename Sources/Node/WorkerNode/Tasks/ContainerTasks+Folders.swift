@@ -3,6 +3,7 @@ import Glibc
 import LinuxSystem
 import Logging
 import Primitives
+import VolumeStore
 
 extension ContainerTasks {
     /// The files that the task's binds lead to at present; nil for a missing one.

@@ -8,6 +8,7 @@ import Logging
 import NodeNetwork
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// Recovery after a daemon restart.
 extension ContainerTasks {

@@ -1,16 +1,12 @@
-public import AgentCore
+import AgentCore
 public import ClusterModel
 import ContainerFiles
 import ContainerRuntime
 import Glibc
-public import LinuxSystem
+import LinuxSystem
 import Logging
 import Primitives
-
-extension DiskRoom {
-    public var free: DiskAmount { DiskAmount(bytes: freeBytes, inodes: freeInodes) }
-    public var total: DiskAmount { DiskAmount(bytes: totalBytes, inodes: totalInodes) }
-}
+import VolumeStore
 
 /// Finds and frees what fills the disk. Nothing is measured while the disk has room.
 extension ContainerTasks {

@@ -1,18 +1,19 @@
-import AgentCore
-import ClusterModel
+package import AgentCore
+package import ClusterModel
 import ContainerRuntime
 import DockerSchema
 import Glibc
 import ImageStore
-import LinuxSystem
+package import LinuxSystem
 import Primitives
+import VolumeStore
 
 /// Searches the machine's processes for other servers of the tasks' databases. A search that fails finds none.
 extension ContainerTasks {
-    typealias Server = OutsideServer<FileIdentity>
+    package typealias Server = OutsideServer<FileIdentity>
     private static let projectLabel = "com.docker.compose.project"
 
-    func outsideServers() async -> [Server] {
+    package func outsideServers() async -> [Server] {
         let plain = await plainMounts()
         var members: Set<Int32> = []
         for other in plain where other.spec.runsDatabaseServer {
@@ -40,7 +41,7 @@ extension ContainerTasks {
     }
 
     /// Finds the first server that has the task's data, as its container sees it. Blocks if that is on a share that hangs.
-    func server(of task: ClusterTask, among servers: [Server]) async -> Server? {
+    package func server(of task: ClusterTask, among servers: [Server]) async -> Server? {
         guard !servers.isEmpty, let pid = container(of: task.id)?.pid else { return nil }
         let ofImage = (try? await images.inspect(imageID(of: task.id)).config.environment) ?? []
         return try? await OwnThread.run("servers") {

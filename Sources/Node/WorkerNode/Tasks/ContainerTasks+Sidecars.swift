@@ -7,6 +7,7 @@ import LinuxSystem
 import Logging
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// The containers of ``Sidecar``s. They are prepared without a network, because their owner may not run yet.
 extension ContainerTasks {

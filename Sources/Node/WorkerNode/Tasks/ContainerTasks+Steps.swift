@@ -8,6 +8,7 @@ import LinuxSystem
 import Logging
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// A pre_start step that is ready to run, except for its network. The task has the step's command and rights.
 typealias StartStep = (task: ClusterTask, configuration: ContainerConfiguration)

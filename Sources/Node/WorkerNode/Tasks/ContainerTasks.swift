@@ -10,12 +10,14 @@ public import Logging
 public import NodeNetwork
 public import Primitives
 import Synchronization
+public import TaskLogs
+public import VolumeStore
 
 /// Runs the agent's tasks as containers on this machine.
 public final class ContainerTasks: Sendable {
     let host: ContainerHost
     let images: LocalImages
-    let records: TaskRecords
+    package let records: TaskRecords
     let network: ClusterNetwork
     let writer: RecordWriter
     private let machine: @Sendable () async throws -> NodeDescription
@@ -25,7 +27,7 @@ public final class ContainerTasks: Sendable {
     let boundFiles: BoundFiles
     let bindWrites: BindWrites = BindWrites()
     private let logs: LogDefaults
-    let keptLogs: KeptLogs
+    package let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
     let plainContainer: @Sendable (String) async -> Container?
     let plainMounts: @Sendable () async -> [PlainMounts]

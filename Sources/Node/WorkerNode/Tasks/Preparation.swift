@@ -3,6 +3,7 @@ import ImageStore
 import LinuxSystem
 import Primitives
 import Synchronization
+import VolumeStore
 
 /// The current step of a task's preparation, which the worker samples for the task's status message.
 final class Preparation: Sendable {

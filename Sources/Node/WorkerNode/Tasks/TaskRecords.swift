@@ -1,4 +1,4 @@
-import AgentCore
+package import AgentCore
 import ClusterMessages
 import ClusterModel
 import ImageStore
@@ -7,7 +7,7 @@ import Primitives
 import Synchronization
 
 /// The agent's task records, persisted as one file per task so that they survive a daemon restart.
-final class TaskRecords: Sendable {
+package final class TaskRecords: Sendable {
     private let folder: String
     /// Keyed by the id of the task's current or future container.
     private let known = Mutex<[String: TaskRecord]>([:])
@@ -20,7 +20,7 @@ final class TaskRecords: Sendable {
     }
 
     var byContainer: [String: TaskRecord] { known.withLock { $0 } }
-    var all: [TaskRecord] { Array(byContainer.values) }
+    package var all: [TaskRecord] { Array(byContainer.values) }
 
     subscript(task: TaskID) -> TaskRecord? { record(ofContainer: ContainerTasks.containerID(of: task)) }
     func record(ofContainer id: String) -> TaskRecord? { known.withLock { $0[id] } }

@@ -1,6 +1,7 @@
 import ClusterModel
 import Testing
 
+@testable import LogReading
 @testable import NodeDaemon
 
 @Suite(.timeLimit(.minutes(1))) struct AccessLogReaderTests {

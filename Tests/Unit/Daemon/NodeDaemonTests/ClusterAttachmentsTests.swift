@@ -4,6 +4,7 @@ import Logging
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 /// How a node reports its plain containers in cluster networks to the managers.

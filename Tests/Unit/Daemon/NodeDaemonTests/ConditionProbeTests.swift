@@ -4,6 +4,7 @@ import LinuxSystem
 import Testing
 
 @testable import NodeDaemon
+@testable import NodeProbes
 
 @Suite struct ConditionProbeTests {
     @Test func `Limits above the containers count in both versions of cgroups, and caches do not`() {

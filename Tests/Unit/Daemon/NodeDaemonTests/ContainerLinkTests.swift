@@ -4,6 +4,7 @@ import DockerSchema
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 /// The variables and hosts entries that `docker run --link` gives a container in `bridge`.

@@ -4,6 +4,7 @@ import NodeNetwork
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 /// `docker network create --ipv6` and `enable_ipv6` in compose files, for local networks.

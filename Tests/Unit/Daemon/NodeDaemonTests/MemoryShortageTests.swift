@@ -2,6 +2,7 @@ import Primitives
 import Testing
 
 @testable import NodeDaemon
+@testable import NodeProbes
 
 @Suite struct MemoryShortageTests {
     /// A machine that thrashes, with its counters' growth in each second.

@@ -4,6 +4,7 @@ import NodeNetwork
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 /// Subnet and address allocation for local networks.

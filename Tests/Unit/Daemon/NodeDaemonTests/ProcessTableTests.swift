@@ -1,5 +1,6 @@
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 @Suite struct ProcessTableTests {

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-@testable import NodeDaemon
+@testable import LocalContainers
 
 @Suite struct ProcessorListTests {
     @Test(arguments: [

@@ -5,6 +5,7 @@ import Logging
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 @testable import WorkerNode
 

@@ -2,6 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
+@testable import LocalContainers
 @testable import NodeDaemon
 
 @Suite struct ReservedPortsTests {

@@ -3,7 +3,7 @@ import DockerSchema
 import EngineAPI
 import Testing
 
-@testable import NodeDaemon
+@testable import LocalContainers
 
 @Suite struct ShownPortTests {
     private func shown(_ address: String?, _ kind: PortProtocol = .tcp, hasIPv6: Bool = true) -> [String: [String]] {

@@ -6,6 +6,7 @@ import EngineAPI
 import Primitives
 import Testing
 
+@testable import LogReading
 @testable import NodeDaemon
 
 /// How a manager merges the logs that nodes send.

@@ -3,6 +3,7 @@ import EngineAPI
 import Primitives
 import Testing
 
+@testable import LogReading
 @testable import NodeDaemon
 
 /// How a manager joins the pieces of lines, and continues a broken stream.

@@ -2,6 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
+@testable import TaskLogs
 @testable import WorkerNode
 
 /// Which logs a node keeps, and who gets them. A log's id is the second at which it ends.

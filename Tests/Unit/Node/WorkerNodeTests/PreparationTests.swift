@@ -1,6 +1,7 @@
 import ClusterModel
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 @Suite struct PreparationTests {

@@ -5,6 +5,7 @@ import Primitives
 import Testing
 
 @testable import ContainerRuntime
+@testable import TaskLogs
 @testable import WorkerNode
 
 /// A node's search in the files of a log.

@@ -2,6 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// Requests that conflict with the definition of an existing volume.

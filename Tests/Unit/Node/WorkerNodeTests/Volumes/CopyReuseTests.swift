@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// A target that has a complete copy when a session begins.

@@ -6,6 +6,7 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// A directory for a node's volumes that outlives the daemons started on it.

@@ -5,6 +5,7 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// Volumes that are plain directories. These tests do not need root.

@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// The arguments for mount(2), including those for NFS and CIFS shares, which not every kernel can mount.

@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// Mounts of the driver `local`, in the lane.

@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// A plugin is an external program: it may be unreachable, hang, or send invalid responses.

@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 /// Anonymous volumes that a service's task passes on to its successor.

@@ -6,6 +6,7 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 @Suite struct SwapTests {

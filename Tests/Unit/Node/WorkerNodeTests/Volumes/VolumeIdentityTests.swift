@@ -5,6 +5,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import VolumeStore
 @testable import WorkerNode
 
 @Suite struct NodeVolumeIdentityTests {
