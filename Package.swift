@@ -237,7 +237,7 @@ let core: [Target] = [
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
     module("DockerSchema", ["Primitives", "ClusterModel"], startsFast: true),
-    module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
+    module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .none),
     module(
         "Updating",
         ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
@@ -265,7 +265,7 @@ let core: [Target] = [
     module("ImageContents", ["Primitives"]),
     tests("ImageContents", ["Primitives"]),
     module("FirewallRules", ["Primitives"], for: .size),
-    module("HostCheck", ["Primitives", "ClusterModel", "FirewallRules"], for: .size),
+    module("HostCheck", ["Primitives", "ClusterModel", "FirewallRules"], for: .none),
     tests("HostCheck", ["Primitives", "FirewallRules"]),
 ]
 
@@ -304,23 +304,23 @@ let drivers: [Target] = [
         [
             "Primitives", "LinuxSystem", "ConnectionFaults", "LaunchProtocol", "ContainerRuntime", "Dockerfile",
             "ImageStore", "ContainerFiles", asyncHTTPClient, logging, nioCore, nioHTTP1,
-        ], for: .size),
+        ], for: .none),
     tests(
         "ImageBuild",
         [
             "Primitives", "LinuxSystem", "LaunchProtocol", "Dockerfile", "ImageStore", "ContainerFiles", logging,
             nioCore, nioHTTP1, nioPosix,
         ]),
-    module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema", "SourceSchema"], for: .size),
+    module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema", "SourceSchema"], for: .none),
     module(
         "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
-        for: .size),
+        for: .none),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
     module("TreeSync", ["Primitives", "ClusterModel", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
-    module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
+    module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .none),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
-    module("ProcessKeeping", ["Primitives", "LinuxSystem"], for: .size),
+    module("ProcessKeeping", ["Primitives", "LinuxSystem"], for: .none),
     module("DoorProxy", ["Primitives", "ClusterModel", "LinuxSystem", "ProcessKeeping", crypto, x509, asn1]),
     systemLibrary("CNftables"),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
@@ -360,7 +360,7 @@ let drivers: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, x509,
             asn1, crypto,
-        ], for: .size),
+        ], for: .none),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
     systemLibrary("CZlib"),
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
@@ -368,9 +368,9 @@ let drivers: [Target] = [
     systemLibrary("CLibyaml"),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "CLibyaml", crypto], for: .none),
     tests("Compose", ["Primitives", "ClusterModel"]),
-    module("Age", [crypto], for: .size),
-    module("SSHKeys", [crypto], for: .size),
-    module("SOPS", ["Primitives", "DockerSchema", "Compose", crypto], for: .size),
+    module("Age", [crypto], for: .none),
+    module("SSHKeys", [crypto], for: .none),
+    module("SOPS", ["Primitives", "DockerSchema", "Compose", crypto], for: .none),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
         "Problems",
@@ -520,7 +520,7 @@ let shells: [Target] = [
             "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
             "Applications", "Sealing", "Access", "Age", "SSHKeys", "MachineSetup", crypto, x509, asn1,
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
-        ], for: .size),
+        ], for: .none),
     module(
         "DockerMigration",
         [
