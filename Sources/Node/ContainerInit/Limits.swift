@@ -23,6 +23,8 @@ enum SupervisorLimits {
     static let userDatabaseBytesMax = 8 << 20
     /// Bytes read from a program that failed to execute, to find its shebang line or ELF loader.
     static let programHeadBytes = 4_096
+    /// The end of a hook's output that is kept, for its last line.
+    static let hookOutputBytes: Int = 1_024
     /// Idle time after which a supervisor returns free memory to the kernel.
     static let idleMillisecondsBeforeTrim: Int32 = 1_000
     /// The supervisor's `oom_score_adj`: it should outlive its container.

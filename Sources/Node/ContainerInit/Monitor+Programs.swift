@@ -146,7 +146,7 @@ extension Monitor {
                 program.descriptor = try? SharedDescriptor(Signal.openProcess(pid))
             case .terminal: take(descriptors, of: program, token)
             case .failed(let failure): program.failure = failure
-            case .ready, .start, nil: break
+            case .ready, .start, .mounted, .proceed, nil: break
             }
         }
     }

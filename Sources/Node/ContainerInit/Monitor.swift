@@ -236,7 +236,25 @@ final class Monitor {
             if let ended = strays.removeValue(forKey: pid) { end = ended }
             // Another message may be there already.
             readStage()
-        case .start, .terminal, nil: break
+        case .mounted: runHooks()
+        case .start, .proceed, .terminal, nil: break
+        }
+    }
+
+    /// Runs the hooks of the node's namespaces. The event loop waits meanwhile, like the stage and the daemon.
+    private func runHooks() {
+        // The pid of a stage that has been reaped may be another process's.
+        guard let processDescriptor, (try? Signal.send(0, to: processDescriptor.descriptor)) != nil else { return }
+        do throws(LaunchFailure) {
+            let runner: HookRunner = HookRunner(configuration: configuration)
+            try runner.writeBundle()
+            try runner.run(in: .node, pid: process, container: processDescriptor)
+            try during("continue after the hooks") { () throws(Errno) -> Void in
+                try stage?.send(StageMessage.proceed.versionedBytes)
+            }
+        } catch {
+            failure = error
+            try? Signal.send(SIGKILL, to: processDescriptor.descriptor)
         }
     }
 

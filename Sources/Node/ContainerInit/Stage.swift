@@ -110,8 +110,9 @@ struct Stage: ~Copyable {
         umask(0)
         try enterCgroups()
         try configuration.process.applyOutOfMemoryScore()
-        try AppArmorChange.atExec(configuration.appArmorProfile)
-        let root = try StageMounts(configuration, sharedMemoryOwner: owner, ids: users?.range).build()
+        if configuration.hooks.isEmpty { try AppArmorChange.atExec(configuration.appArmorProfile) }
+        let mounts: StageMounts = StageMounts(configuration, sharedMemoryOwner: owner, ids: users?.range)
+        let root: StageMounts.Root = try mounts.build { () throws(LaunchFailure) in try runHooks() }
         try identify()
         // An unknown user fails the start, as it does without a user namespace.
         let (process, ids) = (configuration.process, users?.range)
@@ -128,6 +129,16 @@ struct Stage: ~Copyable {
         try during("report") { () throws(Errno) in
             try channel.send(.ready, descriptors: [terminal.ends.master.number, terminal.ends.terminal.number])
         }
+    }
+
+    /// Lets the supervisor run the hooks of the node's namespaces, and then runs the others.
+    private func runHooks() throws(LaunchFailure) {
+        if configuration.hooks.isEmpty { return }
+        try during("report") { () throws(Errno) in try channel.send(.mounted) }
+        guard channel.receive() == .proceed else { _exit(LaunchFailure.runtimeFailed) }
+        try HookRunner(configuration: configuration).run(in: .container, pid: CurrentProcess.pid)
+        // The hooks would have inherited the profile, which forbids their mounts.
+        try AppArmorChange.atExec(configuration.appArmorProfile)
     }
 
     /// Enters the v1 cgroups before unsharing the cgroup namespace, so that /proc/self/cgroup shows `/`. The process

@@ -46,6 +46,20 @@ enum StageDevices {
         }
     }
 
+    /// The configuration's devices, with ids in the place of ``LaunchDevice/programOwner``. If the image does not know
+    /// the program's user, they are root's.
+    static func owned(in root: borrowing AnchoredFolder, _ configuration: LaunchConfiguration) -> [LaunchDevice] {
+        var devices: [LaunchDevice] = configuration.devices
+        guard devices.contains(where: \.belongsToProgram) else { return devices }
+        let owner: ResolvedUser? = try? UserDatabase(below: root).resolve(
+            configuration.process.user, additionalGroups: [])
+        for index in devices.indices {
+            if devices[index].user == LaunchDevice.programOwner { devices[index].user = owner?.user ?? 0 }
+            if devices[index].group == LaunchDevice.programOwner { devices[index].group = owner?.group ?? 0 }
+        }
+        return devices
+    }
+
     private static func create(_ device: LaunchDevice, _ root: borrowing AnchoredFolder) throws(Errno) {
         if let slash = device.path.lastIndex(of: "/"), slash != device.path.startIndex {
             _ = try root.createFolders(String(device.path[..<slash]))

@@ -36,7 +36,8 @@ struct StageMounts {
         let terminal: StageTerminal?
     }
 
-    func build() throws(LaunchFailure) -> Root {
+    /// - Parameter complete: runs when all mounts are attached, the root is still writable, and paths are the node's.
+    func build(_ complete: () throws(LaunchFailure) -> Void) throws(LaunchFailure) -> Root {
         var binds = try prepareBinds()
         for (mount, bind) in zip(configuration.mounts, binds) {
             if let ids, let bind { try ids.apply(to: bind.mount, at: mount.target) }
@@ -56,7 +57,7 @@ struct StageMounts {
             binds[index] = nil
         } else {
             try mountDevices(root, sharedMemory)
-            try StageDevices.build(root, configuration.devices, ids: ids)
+            try StageDevices.build(root, StageDevices.owned(in: root, configuration), ids: ids)
         }
         try attachCgroups(cgroups, kernel)
         let nullDevice = try during("open", "/dev/null") { () throws(Errno) in try NullDevice(in: root) }
@@ -66,6 +67,7 @@ struct StageMounts {
         try restrictions.apply(to: kernel)
         try attachMounts(binds, root)
         try attachMemoryFiles(memoryFiles, root)
+        try complete()
         try restrictions.apply(to: root)
         if configuration.rootIsReadOnly {
             try during("make / read-only") { () throws(Errno) in
@@ -261,6 +263,9 @@ struct StageMounts {
                         try copy.set(
                             DetachedMount.Attributes.readOnly, isRecursive: isRecursive && !mount.hasWritableMounts)
                     }
+                    if !mount.restrictions.isEmpty {
+                        try copy.set(DetachedMount.Attributes(mount.restrictions), isRecursive: isRecursive)
+                    }
                     return PreparedBind(copy, isFolder: File.isDirectory(place.path))
                 }
                 binds.append(bind)
@@ -429,5 +434,14 @@ struct StageMounts {
                 try bind.mount.attach(to: place)
             }
         }
+    }
+}
+
+extension DetachedMount.Attributes {
+    fileprivate init(_ restrictions: LaunchMount.Restrictions) {
+        self = []
+        if restrictions.contains(.noSetUserID) { insert(.noSetUserID) }
+        if restrictions.contains(.noDevices) { insert(.noDevices) }
+        if restrictions.contains(.noExecution) { insert(.noExecution) }
     }
 }

@@ -42,6 +42,12 @@ public struct ContainerConfiguration: Hashable, Sendable {
     /// Device nodes in addition to the default ones; `deviceRules` controls access to them.
     public var devices: [LaunchDevice] = []
     public var deviceRules = DeviceRule.containerDefault
+    /// The qualified names of the container's CDI devices, for messages.
+    public var deviceNames: [String] = []
+    /// The files of those devices' drivers. They hold none of the container's data, and cover other mounts.
+    public var driverMounts: [LaunchMount] = []
+    /// The hooks of those devices. They run as the node's root, who cannot write to the root of a user namespace.
+    public var hooks: [LaunchHook] = []
     public var sysctls: [String: String] = ContainerDefaults.sysctls
     public var maskedPaths = ContainerDefaults.maskedPaths
     public var readOnlyPaths = ContainerDefaults.readOnlyPaths

@@ -113,6 +113,9 @@ public final class ContainerRuntime: Sendable {
         if configuration.hasUserNamespace, let outer = OuterNamespace.current {
             throw LaunchFailure(userNamespace: outer.obstacle)
         }
+        if configuration.hasUserNamespace, let device = configuration.deviceNames.first {
+            throw LaunchFailure(userNamespace: "it has the device \(device)")
+        }
         guard keepsContent || !File.exists(paths.stateFolder) else {
             throw Failure(.alreadyExists, "container \(configuration.id) exists already in \(paths.stateFolder)")
         }
@@ -125,7 +128,8 @@ public final class ContainerRuntime: Sendable {
                 return try spawn(launch, paths)
             }
             try ContainerRuntime.attempt("watch the supervisor") { () throws(Errno) in try reactor.add(connection) }
-            switch try await connection.firstMessage(timeout: RuntimeLimits.createTimeout) {
+            let hookTime: Duration = launch.hooks.reduce(.zero) { $0 + .seconds($1.timeoutSeconds) }
+            switch try await connection.firstMessage(timeout: RuntimeLimits.createTimeout + hookTime) {
             case .created(let state):
                 figures.creations.note(Clock.now - begun)
                 return Container(self, paths, connection, process: state.process)

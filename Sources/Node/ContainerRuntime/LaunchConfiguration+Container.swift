@@ -29,7 +29,8 @@ extension LaunchConfiguration {
         cgroups = paths.placement
         rootIsReadOnly = container.rootIsReadOnly
         rootIsTransient = container.isTransient
-        mounts = container.mounts + LaunchConfiguration.ownFiles(container, paths)
+        mounts = container.mounts + LaunchConfiguration.ownFiles(container, paths) + container.driverMounts
+        hooks = container.hooks
         files = container.files
         devices = container.devices + container.tunDevices
         hostname = container.hostname

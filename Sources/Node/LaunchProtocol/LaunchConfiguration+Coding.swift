@@ -2,8 +2,11 @@ public import Primitives
 
 extension LaunchConfiguration: LaunchCodable {
     /// Only a new supervisor reads a configuration. It reads all versions, because a package replaces `container-init`
-    /// before it restarts the daemon.
-    public var version: UInt16 { LaunchLimits.protocolVersions.upperBound }
+    /// before it restarts the daemon. The versions before 8 are only read.
+    public var version: UInt16 {
+        let hasRestrictions: Bool = mounts.contains { !$0.restrictions.isEmpty }
+        return !hooks.isEmpty || hasRestrictions || devices.contains(where: \.belongsToProgram) ? 9 : 8
+    }
 
     public func write(to writer: inout ByteWriter) {
         writer.write(id)
@@ -33,6 +36,7 @@ extension LaunchConfiguration: LaunchCodable {
         guard writer.version >= 8 else { return }
         writer.write(idRanges)
         writer.write(notice)
+        if writer.version >= 9 { writer.write(hooks) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -63,6 +67,7 @@ extension LaunchConfiguration: LaunchCodable {
         guard reader.version >= 8 else { return }
         idRanges = try reader.readText()
         notice = try reader.readText()
+        if reader.version >= 9 { hooks = try reader.readList() }
     }
 }
 
@@ -176,6 +181,7 @@ extension LaunchMount: LaunchCodable {
         writer.write(yields)
         writer.write(hasWritableMounts)
         if writer.version >= 6 { writer.write(followsLinks) }
+        if writer.version >= 9 { writer.write(restrictions.rawValue) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -197,6 +203,7 @@ extension LaunchMount: LaunchCodable {
         yields = try reader.readBool()
         hasWritableMounts = try reader.readBool()
         if reader.version >= 6 { followsLinks = try reader.readBool() }
+        if reader.version >= 9 { restrictions = Restrictions(rawValue: try reader.readUInt8()) }
     }
 }
 

@@ -37,6 +37,8 @@ public struct LaunchConfiguration: Hashable, Sendable {
     public var idRanges = ""
     /// A line with which the container's log begins; empty for none.
     public var notice = ""
+    /// Programs of the node that run once the mounts are attached. They exclude a user namespace.
+    public var hooks: [LaunchHook] = []
 
     /// A file in ``stateFolder`` with the uid_map of the container's user namespace, if it has one.
     public static let idMapFile = "id-map"
@@ -151,6 +153,16 @@ public struct LaunchMount: Hashable, Sendable {
         case shared = 2
     }
 
+    /// What the files of a bind cannot be used for: `nosuid`, `nodev` and `noexec` of mount(8).
+    public struct Restrictions: OptionSet, Hashable, Sendable {
+        public let rawValue: UInt8
+        public init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        public static let noSetUserID: Restrictions = Restrictions(rawValue: 1)
+        public static let noDevices: Restrictions = Restrictions(rawValue: 2)
+        public static let noExecution: Restrictions = Restrictions(rawValue: 4)
+    }
+
     public var kind: Kind
     /// An absolute path in the container.
     public var target: String
@@ -161,6 +173,8 @@ public struct LaunchMount: Hashable, Sendable {
     public var hasWritableMounts = false
     /// False refuses a bind whose source has a symlink anywhere in its path.
     public var followsLinks = true
+    /// Added to the restrictions that the source of a bind has on the node.
+    public var restrictions: Restrictions = []
 
     public init(_ kind: Kind, target: String, isReadOnly: Bool = false) {
         self.kind = kind
@@ -188,6 +202,9 @@ public struct MemoryFile: Hashable, Sendable {
 
 /// A device node in addition to the default ones.
 public struct LaunchDevice: Hashable, Sendable {
+    /// As ``user`` or ``group``: that of the container's program, which only the image can name.
+    public static let programOwner: UInt32 = .max
+
     public var path: String
     public var isBlock: Bool
     public var major: UInt32
@@ -207,6 +224,8 @@ public struct LaunchDevice: Hashable, Sendable {
         self.user = user
         self.group = group
     }
+
+    public var belongsToProgram: Bool { user == Self.programOwner || group == Self.programOwner }
 }
 
 public struct KeyValue: Hashable, Sendable {

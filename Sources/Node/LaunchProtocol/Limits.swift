@@ -2,7 +2,7 @@
 public enum LaunchLimits {
     /// The versions that this code reads and writes. The oldest is never dropped: supervisors of any earlier release
     /// may still be running, and their records must stay readable.
-    public static let protocolVersions: ClosedRange<UInt16> = 1...8
+    public static let protocolVersions: ClosedRange<UInt16> = 1...9
     /// Maximum message size: below the default buffer of a Unix socket, 212,992 bytes.
     public static let messageBytesMax = 160 << 10
     /// Maximum size of a launch configuration, which includes secrets and configs of up to 1000 KiB each.

@@ -6,6 +6,8 @@ public import Primitives
 ///         |  clone3               |
 ///         |---------------------->|  namespaces, mounts, root
 ///         |<------ entered -------|  after joining an existing pid namespace: the stage continues as this pid
+///         |<------ mounted -------|  with hooks, before the root is changed
+///         |------- proceed ------>|  the supervisor has run the hooks of the node's namespaces
 ///         |<------- ready --------|  with both ends of the terminal, if it has one
 ///         |  (the daemon wires the network)
 ///         |-------- start ------->|  user, capabilities, seccomp, exec
@@ -22,6 +24,8 @@ public enum StageMessage: Hashable, Sendable, LaunchCodable {
     case entered(pid: Int32)
     /// Carries the terminal's master side.
     case terminal
+    case mounted
+    case proceed
 
     private enum Tag: UInt8 {
         case ready = 1
@@ -29,6 +33,8 @@ public enum StageMessage: Hashable, Sendable, LaunchCodable {
         case failed = 3
         case entered = 4
         case terminal = 5
+        case mounted = 6
+        case proceed = 7
     }
 
     public func write(to writer: inout ByteWriter) {
@@ -42,6 +48,8 @@ public enum StageMessage: Hashable, Sendable, LaunchCodable {
             writer.write(Tag.entered.rawValue)
             writer.write(pid)
         case .terminal: writer.write(Tag.terminal.rawValue)
+        case .mounted: writer.write(Tag.mounted.rawValue)
+        case .proceed: writer.write(Tag.proceed.rawValue)
         }
     }
 
@@ -52,6 +60,8 @@ public enum StageMessage: Hashable, Sendable, LaunchCodable {
         case .failed: self = .failed(try LaunchFailure(from: &reader))
         case .entered: self = .entered(pid: try reader.readInt32())
         case .terminal: self = .terminal
+        case .mounted: self = .mounted
+        case .proceed: self = .proceed
         }
     }
 }

@@ -95,7 +95,7 @@ import Testing
         ]
         for request in requests { try survives(request) }
         for request in CodingTests.newerRequests { try survives(request) }
-        for message in [StageMessage.entered(pid: 5), .terminal] { try survives(message) }
+        for message in [StageMessage.entered(pid: 5), .terminal, .mounted, .proceed] { try survives(message) }
         let result = ExecResult(exitCode: 1, timedOut: true, output: [1, 2], outputWasCut: false)
         let status = SupervisorStatus(
             phase: .running, state: CodingTests.state, startedAt: Timestamp(nanoseconds: 9), lostLogLines: 1)
@@ -186,12 +186,28 @@ import Testing
         for request in CodingTests.newerRequests { #expect(ControlMessage(number: 1, body: request).version == 2) }
     }
 
+    @Test func onlyWhatDevicesAddNeedsVersion9() throws {
+        #expect(CodingTests.configuration.version == 8)
+        let hook = LaunchHook(.container, path: "/h", arguments: ["h", "a"], environment: ["A=b"], timeoutSeconds: 3)
+        let changes: [(inout LaunchConfiguration) -> Void] = [
+            { $0.hooks = [hook] }, { $0.mounts[0].restrictions = [.noDevices, .noExecution] },
+            { $0.devices[0].group = LaunchDevice.programOwner },
+        ]
+        for change in changes {
+            var configuration = CodingTests.configuration
+            change(&configuration)
+            #expect(configuration.version == 9)
+            try survives(configuration)
+        }
+    }
+
     @Test func aNewerVersionIsRefusedAndBothAreNamed() throws {
         var bytes = CodingTests.state.versionedBytes
-        bytes[1] = 9
+        bytes[1] = 10
         let error = #expect(throws: DecodeError.self) { try StateRecord(versionedBytes: bytes) }
         #expect(
-            error?.what == "launch protocol version 9, this program speaks \(LaunchLimits.protocolVersions.upperBound)")
+            error?.what == "launch protocol version 10, this program speaks \(LaunchLimits.protocolVersions.upperBound)"
+        )
     }
 
     @Test func aFailureReadsAsOneLine() {
