@@ -81,7 +81,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "CZlib", "COlderGlibc", "Age", "SSHKeys",
+        "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "CZlib", "COlderGlibc", "Age", "SSHKeys", "YAMLTree",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -283,6 +283,8 @@ let drivers: [Target] = [
     systemLibrary("CSeccomp"),
     module("ContainerRuntime", ["Primitives", "LinuxSystem", "Telemetry", "LaunchProtocol", "CSeccomp"]),
     tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
+    systemLibrary("CLibyaml"),
+    module("YAMLTree", ["CLibyaml"], for: .none),
     systemLibrary("CArchive"),
     systemLibrary("CIsal"),
     module(
@@ -365,12 +367,11 @@ let drivers: [Target] = [
     systemLibrary("CZlib"),
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
     module("ByteStreams", ["Primitives", "CZlib"]),
-    systemLibrary("CLibyaml"),
-    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "CLibyaml", crypto], for: .none),
-    tests("Compose", ["Primitives", "ClusterModel"]),
+    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "YAMLTree", crypto], for: .none),
+    tests("Compose", ["Primitives", "ClusterModel", "YAMLTree"]),
     module("Age", [crypto], for: .none),
     module("SSHKeys", [crypto], for: .none),
-    module("SOPS", ["Primitives", "DockerSchema", "Compose", crypto], for: .none),
+    module("SOPS", ["Primitives", "DockerSchema", "Compose", "YAMLTree", crypto], for: .none),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
         "Problems",
@@ -507,7 +508,7 @@ let shells: [Target] = [
         "Applications",
         [
             "Primitives", "ClusterModel", "Access", "LinuxSystem", "Compose", "DockerSchema", "AccessSchema",
-            "ClusterState", "SwarmClient", "StackClient", "SwarmCommands", "CToml", argumentParser, crypto,
+            "ClusterState", "SwarmClient", "StackClient", "SwarmCommands", "CToml", "YAMLTree", argumentParser, crypto,
         ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(

@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import Primitives
 import SwarmClient
+import YAMLTree
 
 /// Edits a template's compose file line by line, so that its comments stay. Lines that go become comments.
 struct Translation {

@@ -1,5 +1,6 @@
 import Compose
 import FoundationEssentials
+import YAMLTree
 
 /// Reads and writes YAML. Comments are lost: the parser skips them, and the MAC does not cover them.
 struct YAMLFormat {

@@ -1,5 +1,9 @@
+package import YAMLTree
+
 /// Reads one file's YAML into elements.
 struct YAMLReader {
+    static let depthFault: String = "more than \(ComposeLimits.nestingLevels) levels of lists and maps"
+
     let file: String
     let variables: [String: String]
     var budget = ComposeBudget()
@@ -84,7 +88,9 @@ struct YAMLReader {
         case .repeatedKey(let key):
             let advice = key == "<<" ? ": write <<: [*one, *other]" : ""
             return ComposeError("the key \"\(key)\" appears twice in the same map" + advice, at: place(mark))
-        case .limit(let limit): return ComposeError(limit, at: place(mark))
+        case .limit(.levels): return ComposeError(Self.depthFault, at: place(mark))
+        case .limit(.values): return ComposeError(ComposeBudget.valuesFault, at: place(mark))
+        case .limit(.tagBytes): return ComposeError(ComposeBudget.bytesFault, at: place(mark))
         }
     }
 }
@@ -96,7 +102,7 @@ extension YAMLReader {
     ) throws(ComposeError) -> Element {
         let place = place(node.mark)
         try budget.spend(values: ComposeBudget.weight(ofPath: path), at: place)
-        guard depth <= ComposeLimits.nestingLevels else { throw ComposeError(YAMLSurvey.depthFault, at: place) }
+        guard depth <= ComposeLimits.nestingLevels else { throw ComposeError(Self.depthFault, at: place) }
         switch node.content {
         case .scalar(let text, let isPlain):
             try check(tag: node.tag, allowing: "str", "int", "float", "bool", "null", "timestamp", at: place)
@@ -234,5 +240,16 @@ extension YAMLReader {
             return try? Interpolation(variables: variables).apply(to: written).text
         }
         return nil
+    }
+}
+
+extension YAMLParser {
+    /// A parser with the limits of compose files.
+    package convenience init(_ text: String) {
+        // `<<: [*base]` is two levels for the parser, and one for the reader, which checks the exact limit.
+        let bounds: YAMLBounds = YAMLBounds(
+            levels: 2 * ComposeLimits.nestingLevels, values: ComposeLimits.expandedValues,
+            bytesPerValue: ComposeLimits.pathBytesPerValue, tagBytes: ComposeLimits.expandedBytes)
+        self.init(text, within: bounds)
     }
 }

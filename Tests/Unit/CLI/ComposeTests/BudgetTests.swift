@@ -59,8 +59,8 @@ import Testing
             "x-0: &a0 x\n" + (1...count).map { "x-\($0): &a\($0) [\(list("*a\($0 - 1) "))]\n" }.joined()
         }
         #expect(fault(chain(60) { $0 + "," + $0 } + "? *a60\n: 1").hasSuffix(ComposeBudget.valuesFault))
-        #expect(fault(chain(300) { $0 }).hasSuffix(YAMLSurvey.depthFault))
-        #expect(fault("a: " + String(repeating: "[", count: 5_000)).hasSuffix(YAMLSurvey.depthFault))
+        #expect(fault(chain(300) { $0 }).hasSuffix(YAMLReader.depthFault))
+        #expect(fault("a: " + String(repeating: "[", count: 5_000)).hasSuffix(YAMLReader.depthFault))
     }
 
     @Test func aRefusalIsFinal() {

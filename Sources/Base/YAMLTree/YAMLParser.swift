@@ -2,20 +2,20 @@ import CLibyaml
 
 /// The reason why a text is not accepted as YAML.
 package struct YAMLFault: Error {
-    enum Kind {
+    package enum Kind {
         /// `context` is libyaml's name for the construct that it was parsing, with the line where that begins.
         case syntax(problem: String, context: (text: String, line: Int)?)
         /// A character that YAML forbids, at this offset in bytes.
         case character(problem: String, offset: Int)
         case repeatedKey(String)
-        case limit(String)
+        case limit(YAMLBounds.Excess)
     }
 
-    var kind: Kind
-    var mark: YAMLNode.Mark
+    package var kind: Kind
+    package var mark: YAMLNode.Mark
 }
 
-/// Builds documents from libyaml's events, within the limits of ``YAMLSurvey``.
+/// Builds documents from libyaml's events, within ``YAMLBounds``.
 package final class YAMLParser {
     private struct Container {
         /// The node with empty content.
@@ -27,13 +27,14 @@ package final class YAMLParser {
     private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
     private let input: UnsafeMutablePointer<UInt8>
     private let colons: LeadingColons
-    private var survey = YAMLSurvey()
+    private var survey: YAMLSurvey
     private var open: [Container] = []
     private var anchors: [String: YAMLNode] = [:]
     /// The end of the last event that has text.
     private var lastEnd = YAMLNode.Mark(line: 1, column: 1)
 
-    package init(_ text: String) {
+    package init(_ text: String, within bounds: YAMLBounds) {
+        survey = YAMLSurvey(bounds)
         let colons = LeadingColons(text)
         self.colons = colons
         let bytes = colons.bytes

@@ -13,12 +13,12 @@ package struct YAMLNode {
         package var column: Int
     }
 
-    static let tagPrefix = "tag:yaml.org,2002:"
+    package static let tagPrefix = "tag:yaml.org,2002:"
 
     package var content: Content
     package var anchor: String?
     /// The tag as written, or that of text for a quoted scalar. Empty otherwise.
-    var tag: String
+    package var tag: String
     package var mark: Mark
     /// The position after its last character.
     package var end = Mark(line: 0, column: 0)

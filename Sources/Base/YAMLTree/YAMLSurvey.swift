@@ -1,5 +1,27 @@
 import CLibyaml
 
+/// The limits of a YAML text.
+package struct YAMLBounds: Sendable {
+    package enum Excess: Sendable {
+        case levels
+        case values
+        case tagBytes
+    }
+
+    let levels: Int
+    let values: Int
+    /// A long scalar counts as one more value for each so many bytes.
+    let bytesPerValue: Int
+    let tagBytes: Int
+
+    package init(levels: Int, values: Int, bytesPerValue: Int, tagBytes: Int) {
+        self.levels = levels
+        self.values = values
+        self.bytesPerValue = bytesPerValue
+        self.tagBytes = tagBytes
+    }
+}
+
 /// Measures a YAML text from the parser's events, in constant memory per anchor.
 ///
 /// The limits bound the tree, which keeps every node, is released recursively, and has its keys hashed.
@@ -17,16 +39,17 @@ struct YAMLSurvey {
         var extent = Extent()
     }
 
+    private let bounds: YAMLBounds
     private var open: [Container] = []
     private var anchors: [String: Extent] = [:]
     private var values = 0
     /// Each node has its own copy of the prefix that a `%TAG` directive gives its tag.
     private var tagBytes = 0
 
-    static let depthFault = "more than \(ComposeLimits.nestingLevels) levels of lists and maps"
+    init(_ bounds: YAMLBounds) { self.bounds = bounds }
 
     /// - Returns: the limit that is exceeded, if any.
-    mutating func add(_ event: yaml_event_t) -> String? {
+    mutating func add(_ event: yaml_event_t) -> YAMLBounds.Excess? {
         func name(_ anchor: UnsafeMutablePointer<UInt8>?) -> String? { anchor.map { String(cString: $0) } }
         func count(tag: UnsafeMutablePointer<UInt8>?) { tagBytes += name(tag)?.utf8.count ?? 0 }
         var levels = 0
@@ -41,7 +64,7 @@ struct YAMLSurvey {
             if let container = open.popLast() { finish(container.extent, anchor: container.anchor) }
         case YAML_SCALAR_EVENT:
             count(tag: event.data.scalar.tag)
-            let weight = 1 + event.data.scalar.length / ComposeLimits.pathBytesPerValue
+            let weight = 1 + event.data.scalar.length / bounds.bytesPerValue
             finish(Extent(values: weight), anchor: name(event.data.scalar.anchor))
         case YAML_ALIAS_EVENT:
             let extent = name(event.data.alias.anchor).flatMap { anchors[$0] } ?? Extent()
@@ -49,10 +72,9 @@ struct YAMLSurvey {
             finish(extent, anchor: nil)
         default: break
         }
-        // `<<: [*base]` is two levels here, and one for the reader, which checks the exact limit.
-        if open.count + levels > 2 * ComposeLimits.nestingLevels { return Self.depthFault }
-        if tagBytes > ComposeLimits.expandedBytes { return ComposeBudget.bytesFault }
-        return values > ComposeLimits.expandedValues ? ComposeBudget.valuesFault : nil
+        if open.count + levels > bounds.levels { return .levels }
+        if tagBytes > bounds.tagBytes { return .tagBytes }
+        return values > bounds.values ? .values : nil
     }
 
     private mutating func finish(_ extent: Extent, anchor: String?) {
@@ -61,7 +83,7 @@ struct YAMLSurvey {
         let isKey = parent.isMap && parent.children.isMultiple(of: 2)
         values += isKey ? extent.values : 1
         parent.children += 1
-        parent.extent.values = min(parent.extent.values + extent.values, ComposeLimits.expandedValues + 1)
+        parent.extent.values = min(parent.extent.values + extent.values, bounds.values + 1)
         parent.extent.levels = max(parent.extent.levels, extent.levels + 1)
         open.append(parent)
     }
