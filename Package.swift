@@ -91,7 +91,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
     "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
-        "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
+        "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime", "DeviceInterface",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "LogForwarding", "CFanotify", "VolumeStore", "TaskLogs",
         "WorkerNode", "NodeProbes",
     ],
@@ -285,6 +285,8 @@ let drivers: [Target] = [
     tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
     systemLibrary("CLibyaml"),
     module("YAMLTree", ["CLibyaml"], for: .none),
+    module("DeviceInterface", ["Primitives", "LinuxSystem", "LaunchProtocol", "YAMLTree"], for: .none),
+    tests("DeviceInterface", ["Primitives", "LinuxSystem", "LaunchProtocol", "TestSupport"]),
     systemLibrary("CArchive"),
     systemLibrary("CIsal"),
     module(
