@@ -141,13 +141,14 @@ struct MigrateDocker: EngineCommand {
         migration.registry = try await registry.limited(to: concerned.map(\.Spec.imageName), built: [], engine)
         if let output { try MigratedFiles(folder: output).write(plan, sides) }
         let objects = ObjectPlan(sides, for: stacks.isEmpty ? nil : plan.services, usesExisting: useExisting)
+        let source: SwarmSource = SwarmSource(migration: migration)
         if dryRun {
             let refusals = try await migration.objections(to: plan, sides, isPrepared: objects.labels.isEmpty)
             let report = MigrationReport(plan, objects, journals, sides, refusals: refusals)
             Console.line(report.text)
             if report.isRefused { throw ExitCode(1) }
         } else if takeOver {
-            for journal in named { try await migration.finishTakeOver(journal, sides) }
+            for journal in named { try await migration.finishTakeOver(journal, from: source, sides) }
             if !chosen.isEmpty { try await migration.takeOver(chosen, moved: moved) }
         } else {
             let unknown = chosen.filter { stack in !plan.services.contains { $0.migrationStack == stack } }
@@ -157,7 +158,7 @@ struct MigrateDocker: EngineCommand {
                 Console.error(
                     "NOTE: images of Docker's node \(sides.docker.hostname(node)) are not copied, because \(fault)")
             }
-            try await migration.removeLeftovers()
+            try await source.removeLeftovers()
             try await migration.copy(objects, sides)
             Console.line("Docker's services still run. `--take-over STACK` moves them")
         }
@@ -181,6 +182,6 @@ struct MigrateDocker: EngineCommand {
             }
             return
         }
-        for journal in journals { try await migration.giveBack(journal, sides) }
+        for journal in journals { try await migration.giveBack(journal, to: SwarmSource(migration: migration), sides) }
     }
 }

@@ -30,11 +30,11 @@ struct MigrationJournal {
     }
 
     /// Returns the journal with the anonymous volumes that Compose's containers have now.
-    func following(_ docker: MigrationCluster) -> MigrationJournal {
+    func following(_ compose: ComposeRecord, _ docker: MigrationCluster) -> MigrationJournal {
         var copy = self
         for (index, volume) in record.volumes.enumerated() {
             copy.record.volumes[index].dockerName =
-                record.compose?.successor(of: volume.dockerName, docker) ?? volume.dockerName
+                compose.successor(of: volume.dockerName, docker) ?? volume.dockerName
         }
         return copy
     }

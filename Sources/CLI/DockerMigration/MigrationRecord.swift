@@ -68,9 +68,9 @@ struct MigrationRecord: Codable, Hashable {
     /// Set if the stacks are Compose's projects. `swarm` is then no swarm's ID, so `migrate docker` skips the record.
     var compose: ComposeRecord?
 
-    /// The volumes that are copied. Both sides share a named volume of a project on this cluster's own daemon.
-    var copies: [Volume] { volumes.filter { compose?.isOwnDaemon != true || $0.name != $0.dockerName } }
-    var sourceTitle: String { compose?.isOwnDaemon == true ? "under Compose" : "on Docker" }
+    var rules: any SourceRules { compose ?? SwarmRules(record: self) }
+    /// The volumes that are copied.
+    var copies: [Volume] { volumes.filter(rules.needsCopy) }
 }
 
 /// How far a migration has come. The journal enters a phase before its first step, and each step can be repeated.

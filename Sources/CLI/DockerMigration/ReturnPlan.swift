@@ -12,22 +12,18 @@ struct ReturnPlan {
 
     /// - Parameter companions: all stacks that the command returns.
     init(_ record: MigrationRecord, _ sides: SpecTranslation, companions: Set<String>, splitsNetworks: Bool) {
-        let (docker, here) = (sides.docker, sides.here)
+        let here: MigrationCluster = sides.here
+        let rules: any SourceRules = record.rules
         let services = here.services.filter { record.stacks.contains($0.migrationStack) }
         obstacles = here.ties(of: Set(record.stacks), ignoring: companions.subtracting(record.stacks))
-            .compactMap {
-                record.compose == nil ? $0.obstacle(splitsNetworks: splitsNetworks) : "\($0): separate them first"
-            }
-        obstacles +=
-            record.compose?.obstaclesToReturn(sides)
-            ?? record.services.filter { entry in !entry.isFinished && !docker.services.contains { $0.ID == entry.id } }
-            .map { "Docker's service \($0.name) was removed" }
+            .compactMap { rules.obstacle($0, splitsNetworks: splitsNetworks) }
+        obstacles += rules.obstaclesToReturn(sides)
         for volume in record.volumes { check(volume, sides) }
         for service in services {
             for node in Set(here.liveTasks(of: service.ID).compactMap(\.NodeID)).sorted() {
                 check(service, on: node, record, here)
             }
-            guard let changed = Self.changes(of: service, record, sides) else {
+            guard let changed = rules.changes(of: service, sides) else {
                 losses.append("service \(service.name) does not exist on Docker, and would be removed")
                 continue
             }
@@ -85,36 +81,5 @@ struct ReturnPlan {
                 losses.append("volume \(name) on \(host) did not come from Docker, and would stay here")
             }
         }
-    }
-
-    /// - Returns: nil for a service that Docker lacks.
-    private static func changes(of service: Docker.Service, _ record: MigrationRecord, _ sides: SpecTranslation)
-        -> [String]?
-    {
-        if let compose = record.compose { return compose.changes(of: service, sides) }
-        guard let entry = record.services.first(where: { $0.name == service.name }),
-            let original = sides.docker.services.first(where: { $0.ID == entry.id }),
-            let spec = try? sides.spec(original.Spec, entry, placeholder: { _, name in name })
-        else { return nil }
-        return changes(from: spec, to: service.Spec)
-    }
-
-    /// Names the settings that differ, among those on which the data or its format may depend.
-    private static func changes(from former: Docker.ServiceSpec, to current: Docker.ServiceSpec) -> [String] {
-        func settings(_ spec: Docker.ServiceSpec) -> [(name: String, values: [String])] {
-            let container = spec.TaskTemplate?.ContainerSpec
-            return [
-                ("image", [TaggedImage(spec.imageName).name]),
-                ("command", (container?.Command ?? []) + (container?.Args ?? [])),
-                ("variables", (container?.Env ?? []).sorted()),
-                ("volumes", spec.namedVolumes.compactMap(\.Source).sorted()),
-                ("secrets", (container?.Secrets ?? []).compactMap(\.SecretName).sorted()),
-                ("configs", (container?.Configs ?? []).compactMap(\.ConfigName).sorted()),
-            ]
-        }
-        var changed = zip(settings(former), settings(current)).filter { $0.values != $1.values }.map(\.0.name)
-        let digests = [former, current].compactMap { TaggedImage($0.imageName).digest }
-        if Set(digests).count > 1, !changed.contains("image") { changed.insert("image", at: 0) }
-        return changed
     }
 }

@@ -7,7 +7,7 @@ import SwarmCommands
 
 /// The part of a journal that only Compose's projects have. It holds no value of a variable: each command reads the
 /// files again.
-struct ComposeRecord: Codable, Hashable {
+struct ComposeRecord: Codable, Hashable, SourceRules {
     struct Container: Codable, Hashable {
         var id: String
         /// Later steps use the name, which stays if Compose replaces the container.
@@ -37,12 +37,18 @@ struct ComposeRecord: Codable, Hashable {
     /// The containers' networks whose subnet the stacks need, or on swarmd their name.
     var removedNetworks: [Docker.NetworkCreate] = []
 
+    var title: String { isOwnDaemon ? "under Compose" : "on Docker" }
+
+    /// Both sides share a named volume of a project on this cluster's own daemon.
+    func needsCopy(_ volume: MigrationRecord.Volume) -> Bool { !isOwnDaemon || volume.name != volume.dockerName }
+
     /// Returns the containers in the order of their start, in groups that start together.
     var waves: [[Container]] { Dictionary(grouping: containers, by: \.wave).sorted { $0.key < $1.key }.map(\.value) }
 
     /// Returns the names of the containers that Compose has created or removed since the record was made.
-    func outdatedContainers(_ docker: MigrationCluster) -> [String] {
-        let present = docker.projectContainers.filter { container in projects.contains { $0.name == container.project }
+    func outdatedNames(_ sides: SpecTranslation) -> [String] {
+        let present = sides.docker.projectContainers.filter { container in
+            projects.contains { $0.name == container.project }
         }
         let changed = Set(present.map { [$0.name, $0.Id] }).symmetricDifference(containers.map { [$0.name, $0.id] })
         return Set(changed.map { $0[0] }).sorted()
@@ -85,6 +91,8 @@ struct ComposeRecord: Codable, Hashable {
         }
         return nil
     }
+
+    func obstacle(_ tie: StackTie, splitsNetworks: Bool) -> String? { "\(tie): separate them first" }
 
     func obstaclesToReturn(_ sides: SpecTranslation) -> [String] {
         let present = sides.docker.projectContainers

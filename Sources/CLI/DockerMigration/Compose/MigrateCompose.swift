@@ -61,7 +61,7 @@ struct MigrateCompose: EngineCommand {
     var projects: [String] = []
 
     /// A daemon that may have projects.
-    private struct Source {
+    private struct Daemon {
         var migration: Migration
         var sides: SpecTranslation
         var isOwnDaemon: Bool
@@ -95,6 +95,23 @@ struct MigrateCompose: EngineCommand {
         }
     }
 
+    /// A journal of this machine's projects, with the daemon that ran them.
+    private struct OpenJournal {
+        var journal: MigrationJournal
+        let daemon: Daemon
+        let source: ComposeSource
+
+        /// Nil if none of the daemons is the journal's.
+        init?(_ journal: MigrationJournal, among daemons: [Daemon]) {
+            guard let compose = journal.record.compose,
+                let daemon = daemons.first(where: { $0.isOwnDaemon == compose.isOwnDaemon })
+            else { return nil }
+            self.journal = journal
+            self.daemon = daemon
+            source = ComposeSource(migration: daemon.migration, compose: compose)
+        }
+    }
+
     func validate() throws {
         if takeOver, back { throw ValidationError("--take-over and --back cannot be used together") }
         if takeOver || back, projects.isEmpty {
@@ -111,7 +128,7 @@ struct MigrateCompose: EngineCommand {
         _ = try FlagValue.waitLimit(timeout)
     }
 
-    private func sources(_ engine: EngineClient) async throws -> [Source] {
+    private func daemons(_ engine: EngineClient) async throws -> [Daemon] {
         guard case .socket = engine.endpoint else {
             throw CommandFailure("the projects' files and folders are on their machine: run this command there")
         }
@@ -123,21 +140,23 @@ struct MigrateCompose: EngineCommand {
             throw CommandFailure("this machine is not a manager: run `swarmctl init`, or promote its node")
         }
         try await here.check()
-        var daemons = [(side: side(engine, true), isOwn: true)]
+        var candidates = [(side: side(engine, true), isOwn: true)]
         let address = from ?? MigrationSide.dockerAddress
         if from != nil || FileManager.default.fileExists(atPath: String(address.trimmingPrefix("unix://"))) {
             let docker = side(try MigrationSide.dockerClient(address), true)
-            if try await !docker.isSwarmd(role: "socket") { daemons = [(docker, false)] + (from == nil ? daemons : []) }
+            if try await !docker.isSwarmd(role: "socket") {
+                candidates = [(docker, false)] + (from == nil ? candidates : [])
+            }
         }
-        var sources: [Source] = []
-        for (docker, isOwn) in daemons {
+        var daemons: [Daemon] = []
+        for (docker, isOwn) in candidates {
             let migration = Migration(
                 docker: docker, here: here, registry: try RegistryAuthOptions.parse([]),
                 wait: MigrationWait(limit: try FlagValue.waitLimit(timeout)), helperImage: helperImage,
-                acceptsLosses: force, isOfCompose: true)
-            sources.append(Source(migration: migration, sides: try await migration.readProjects(), isOwnDaemon: isOwn))
+                acceptsLosses: force)
+            daemons.append(Daemon(migration: migration, sides: try await migration.readProjects(), isOwnDaemon: isOwn))
         }
-        return sources
+        return daemons
     }
 
     /// Names the sockets of rootless Docker. The command does not ask them unbidden, because any user can create one.
@@ -149,27 +168,28 @@ struct MigrateCompose: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        let sources = try await sources(engine)
-        let cluster = sources[0].sides.here
+        let daemons = try await daemons(engine)
+        let cluster = daemons[0].sides.here
         let journals = try MigrationJournal.all(among: cluster.objects.configs).filter {
             $0.record.compose?.node == cluster.manager
         }
         let moved = Set(journals.flatMap(\.record.stacks))
-        let known = Set(sources.flatMap(\.sides.docker.projectContainers).map(\.project)).union(moved)
+        let known = Set(daemons.flatMap(\.sides.docker.projectContainers).map(\.project)).union(moved)
         if let unknown = projects.first(where: { !known.contains($0) }) {
             let others = known.isEmpty ? "" : " It has " + known.sorted().joined(separator: ", ") + "."
             throw CommandFailure(
                 "this machine has no container of a project \(unknown).\(others) After `docker compose down`, run `docker compose up -d` first"
                     + rootlessAdvice)
         }
-        let named = try (takeOver || back ? journals.naming(projects) : []).map { journal in
-            guard let source = sources.first(where: { $0.isOwnDaemon == journal.record.compose?.isOwnDaemon }) else {
+        let named: [OpenJournal] = try (takeOver || back ? journals.naming(projects) : []).map { journal in
+            guard var item = OpenJournal(journal, among: daemons) else {
                 throw CommandFailure(
                     "the daemon that ran \(journal.record.stacks.joined(separator: " ")) was not found: start it, or name it with --from"
                 )
             }
-            try check(journal, source)
-            return (journal: back ? journal.following(source.sides.docker) : journal, source: source)
+            try check(journal, item.source.compose, item.daemon)
+            if back { item.journal = journal.following(item.source.compose, item.daemon.sides.docker) }
+            return item
         }
         let interruption = await CommandInterruption { [back] in
             "interrupted. Repeat the command to finish it, or undo it with \(back ? "--take-over" : "--back")"
@@ -179,38 +199,38 @@ struct MigrateCompose: EngineCommand {
         // A project that both daemons have is taken from the one on which it runs.
         let open = (projects.isEmpty ? known : Set(projects)).subtracting(moved).sorted()
         func home(_ name: String) -> Int? {
-            sources.firstIndex { $0.containers(of: name).contains(where: \.State.Running) }
-                ?? sources.firstIndex { !$0.containers(of: name).isEmpty }
+            daemons.firstIndex { $0.containers(of: name).contains(where: \.State.Running) }
+                ?? daemons.firstIndex { !$0.containers(of: name).isEmpty }
         }
-        let chosen = sources.indices.flatMap { index in
-            sources[index].groups(among: open.filter { home($0) == index }).map { (source: sources[index], names: $0) }
+        let chosen = daemons.indices.flatMap { index in
+            daemons[index].groups(among: open.filter { home($0) == index }).map { (daemon: daemons[index], names: $0) }
         }
         guard takeOver, !dryRun else {
             let shown = journals.filter { projects.isEmpty || $0.record.stacks.contains(where: projects.contains) }
-            return try await report(shown, chosen, sources)
+            return try await report(shown, chosen, daemons)
         }
-        for (var journal, source) in named {
-            if let compose = journal.record.compose, source.fault(of: journal) != nil {
+        for var item in named {
+            if item.daemon.fault(of: item.journal) != nil {
                 Console.line("Stopping the containers that Compose has started again. Their volumes are not copied")
-                try await source.migration.stop(compose, &journal)
-                try await source.migration.requireStopped(journal.record, since: LocalTime.now)
+                try await item.source.stop(&item.journal)
+                try await item.source.requireStopped(since: LocalTime.now)
             }
-            try await source.migration.finishTakeOver(journal, source.sides)
-            try await end(journal.record, source)
+            try await item.daemon.migration.finishTakeOver(item.journal, from: item.source, item.daemon.sides)
+            try await end(item.journal.record, item.source)
         }
         var obstacles: [String] = []
-        for (source, names) in chosen where chosen.count > 1 { obstacles += try await plan(names, source).obstacles }
+        for (daemon, names) in chosen where chosen.count > 1 { obstacles += try await plan(names, daemon).obstacles }
         try Migration.refuse(obstacles, "nothing was changed")
-        for (source, names) in chosen { try await takeOver(names, source) }
+        for (daemon, names) in chosen { try await takeOver(names, daemon) }
     }
 
     /// Refuses a journal that the user has overtaken by hand.
-    private func check(_ journal: MigrationJournal, _ source: Source) throws {
+    private func check(_ journal: MigrationJournal, _ compose: ComposeRecord, _ daemon: Daemon) throws {
         let (record, names) = (journal.record, journal.record.stacks.joined(separator: " "))
-        if takeOver, !source.hasStack(of: journal), let fault = source.fault(of: journal) {
+        if takeOver, !daemon.hasStack(of: journal), let fault = daemon.fault(of: journal) {
             throw CommandFailure(fault)
         }
-        let started = record.compose?.containers(startedSince: journal.updatedAt, source.sides.docker) ?? []
+        let started = compose.containers(startedSince: journal.updatedAt, daemon.sides.docker)
         if force || takeOver && journal.phase == .moved || started.isEmpty || record.copies.isEmpty
             || !journal.phase.hasDataHere
         {
@@ -222,7 +242,7 @@ struct MigrateCompose: EngineCommand {
                 + "`swarmctl config rm \(journal.name)`, and `docker compose up -d --force-recreate`")
     }
 
-    private func plan(_ names: [String], _ source: Source) async throws -> (
+    private func plan(_ names: [String], _ daemon: Daemon) async throws -> (
         plan: ComposePlan, obstacles: [String]
     ) {
         let absolute = { (paths: [String]) in
@@ -233,34 +253,32 @@ struct MigrateCompose: EngineCommand {
             let isFirst = name == projects.first
             read.append(
                 await ComposeProject(
-                    name, source.containers(of: name), files: isFirst ? absolute(composeFile) : [],
-                    envFiles: isFirst ? absolute(envFile) : [], source.migration.here.manager))
+                    name, daemon.containers(of: name), files: isFirst ? absolute(composeFile) : [],
+                    envFiles: isFirst ? absolute(envFile) : [], daemon.migration.here.manager))
         }
         let images = read.flatMap { (try? $0.plan.get().services) ?? [] }.map(\.spec.task.container.image)
-        var sides = source.sides
-        sides.here = try await source.migration.here.read(images: Set(images))
-        let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: source.isOwnDaemon, acceptsDifferences: force)
+        var sides = daemon.sides
+        sides.here = try await daemon.migration.here.read(images: Set(images))
+        let blank = ComposeRecord(node: sides.here.manager, isOwnDaemon: daemon.isOwnDaemon, acceptsDifferences: force)
         let served: Set<String> = Set(read.flatMap { (try? $0.plan.get().services) ?? [] }.map(\.spec.name))
-        let ownFiles: [String: OwnFiles] = try await source.migration.ownFiles(
+        let ownFiles: [String: OwnFiles] = try await daemon.migration.ownFiles(
             of: sides.docker.projectContainers.filter { served.contains($0.serviceName) })
         let plan = ComposePlan(
-            read, blank, sides, sizes: try await source.migration.volumeSizes(on: source.migration.docker),
+            read, blank, sides, sizes: try await daemon.migration.volumeSizes(on: daemon.migration.docker),
             ownFiles: ownFiles)
-        let obstacles = try await source.migration.obstacles(to: plan, sides)
+        let obstacles = try await daemon.migration.obstacles(to: plan, sides)
         return (plan, obstacles)
     }
 
     private func report(
-        _ journals: [MigrationJournal], _ chosen: [(source: Source, names: [String])], _ sources: [Source]
+        _ journals: [MigrationJournal], _ chosen: [(daemon: Daemon, names: [String])], _ daemons: [Daemon]
     ) async throws {
-        let faults = journals.map { journal in
-            sources.first { $0.isOwnDaemon == journal.record.compose?.isOwnDaemon }?.fault(of: journal)
-        }
+        let faults = journals.map { OpenJournal($0, among: daemons)?.daemon.fault(of: $0) }
         let states = zip(journals, faults).map { $1 ?? $0.phase.advice($0.record.stacks) }
         var paragraphs = MigrationReport.paragraphs([("Migrations under way or done", states)])
         var isRefused = faults.contains { $0 != nil }
-        for (source, names) in chosen {
-            let (plan, obstacles) = try await plan(names, source)
+        for (daemon, names) in chosen {
+            let (plan, obstacles) = try await plan(names, daemon)
             paragraphs.append(
                 plan.report(obstacles, jobs: ComposeJobs.warnings(about: plan.compose) + plan.shellVariables))
             if !obstacles.isEmpty { isRefused = true }
@@ -271,39 +289,44 @@ struct MigrateCompose: EngineCommand {
         if isRefused { throw ExitCode(1) }
     }
 
-    private func takeOver(_ names: [String], _ source: Source) async throws {
-        let migration = source.migration
-        let (plan, obstacles) = try await plan(names, source)
+    private func takeOver(_ names: [String], _ daemon: Daemon) async throws {
+        let migration = daemon.migration
+        let (plan, obstacles) = try await plan(names, daemon)
         try Migration.refuse(obstacles, "nothing was changed")
         for note in plan.notes { Console.error("NOTE: " + note) }
         Console.line("The downtime will be \(plan.downtime). To give up, press Ctrl-C, and run --back")
-        let record = try await migration.prepare(plan)
+        let compose: ComposeRecord = try await migration.prepare(plan)
+        var record: MigrationRecord = plan.record
+        record.compose = compose
         // Copying images takes time, in which Compose may have replaced a container.
         let sides = try await migration.readProjects()
         let journal = try await MigrationJournal.begin(record, migration.here.manager)
-        try await migration.finishTakeOver(journal, sides, isNew: true)
+        let source: ComposeSource = ComposeSource(migration: migration, compose: compose)
+        try await migration.finishTakeOver(journal, from: source, sides, isNew: true)
         try await end(record, source)
         plan.shellVariables.forEach(Console.warning)
     }
 
-    private func end(_ record: MigrationRecord, _ source: Source) async throws {
-        guard let compose = record.compose else { return }
-        let services = try await source.migration.here.manager.stackObjects().services.filter {
+    private func end(_ record: MigrationRecord, _ source: ComposeSource) async throws {
+        let compose: ComposeRecord = source.compose
+        let services = try await source.here.manager.stackObjects().services.filter {
             record.stacks.contains($0.migrationStack)
         }
-        let folder = try await source.migration.docker.manager.get(["info"], as: Docker.Info.self).DockerRootDir
+        let folder = try await source.docker.manager.get(["info"], as: Docker.Info.self).DockerRootDir
         Console.line(compose.ending(services, dockerFolder: folder, jobs: ComposeJobs.warnings(about: compose)))
     }
 
-    private func giveBack(_ named: [(journal: MigrationJournal, source: Source)], others: [String]) async throws {
+    private func giveBack(_ named: [OpenJournal], others: [String]) async throws {
         for name in others { Console.line("\(name) was not taken over: there is nothing to return") }
         var objections: [String] = []
         var copiedBytes: [String: Int64] = [:]
-        for (journal, source) in named {
-            objections += source.migration.objections(to: journal, source.sides, companions: Set(projects))
+        for item in named {
+            let journal: MigrationJournal = item.journal
+            let daemon: Daemon = item.daemon
+            objections += daemon.migration.objections(to: journal, daemon.sides, companions: Set(projects))
             guard journal.phase == .moved else { continue }
-            for stack in journal.record.stacks where source.hasStack(of: journal) {
-                let losses: StopLosses = try await StopLosses(ofStack: stack, source.migration.here.manager)
+            for stack in journal.record.stacks where daemon.hasStack(of: journal) {
+                let losses: StopLosses = try await StopLosses(ofStack: stack, daemon.migration.here.manager)
                 if losses.areLarge, !force {
                     objections +=
                         losses.sentences + ["\(StopLosses.rule) Save them with `swarmctl cp`, and add --force"]
@@ -313,23 +336,25 @@ struct MigrateCompose: EngineCommand {
             }
             guard !journal.record.copies.isEmpty else { continue }
             // Docker keeps its former data aside, and gets the stack's.
-            let sizes = try await source.migration.volumeSizes(on: source.migration.here)
+            let sizes = try await daemon.migration.volumeSizes(on: daemon.migration.here)
             let bytes = journal.record.copies.compactMap { sizes[$0.name] }.reduce(0, +)
             copiedBytes[journal.name] = bytes
-            objections += try await source.migration.lackOfRoom(for: bytes, on: source.migration.docker)
+            objections += try await daemon.migration.lackOfRoom(for: bytes, on: daemon.migration.docker)
         }
         try Migration.refuse(objections, "nothing was changed")
-        for (journal, source) in named {
+        for item in named {
+            let journal: MigrationJournal = item.journal
+            let daemon: Daemon = item.daemon
             if journal.phase == .moved {
                 Console.line("The downtime will be \(ComposePlan.downtime(copying: copiedBytes[journal.name] ?? 0))")
             }
             if dryRun {
                 Console.line("\(journal.record.stacks.joined(separator: " ")) can return to Compose")
             } else {
-                try await source.migration.giveBack(journal, source.sides)
+                try await daemon.migration.giveBack(journal, to: item.source, daemon.sides)
             }
             for stack in journal.record.stacks {
-                let note: String? = try await ComposeVariables.note(onReturnOf: stack, source.migration.here.manager)
+                let note: String? = try await ComposeVariables.note(onReturnOf: stack, daemon.migration.here.manager)
                 if let note { Console.error("NOTE: " + note) }
             }
         }

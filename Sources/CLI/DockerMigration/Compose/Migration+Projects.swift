@@ -7,7 +7,7 @@ import StackClient
 import SwarmClient
 import SwarmCommands
 
-/// The steps by which Compose's projects become stacks. The journal's phases are those of ``Migration``.
+/// Reads and checks Compose's projects, and copies their images, before their journal begins.
 extension Migration {
     func readProjects() async throws -> SpecTranslation {
         let cluster = try await here.read(images: [])
@@ -105,7 +105,7 @@ extension Migration {
         return obstacles
     }
 
-    private func policy(acceptsLosses: Bool) -> DeploymentPolicy {
+    func policy(acceptsLosses: Bool) -> DeploymentPolicy {
         var policy = DeploymentPolicy(resolution: .never, prunes: false)
         policy.wait = Waiting(limit: wait.limit)
         // The programs have run with these settings, so a crash rather comes from the order of the starts.
@@ -115,20 +115,20 @@ extension Migration {
         return policy
     }
 
-    private static func pin(_ compose: ComposeRecord, _ sides: SpecTranslation) -> Constraint? {
+    static func pin(_ compose: ComposeRecord, _ sides: SpecTranslation) -> Constraint? {
         sides.here.nodes.count > 1 ? Constraint(key: .nodeID, .equal(compose.node)) : nil
     }
 
     // MARK: Taking over
 
     /// Copies all that needs no stop, and returns the record with the images' final names.
-    func prepare(_ plan: ComposePlan) async throws -> MigrationRecord {
-        var record = plan.record
-        try await removeLeftovers()
+    func prepare(_ plan: ComposePlan) async throws -> ComposeRecord {
+        var record = plan.compose
+        try await removeHelpers()
         for image in plan.images {
             let name = try await copy(image, on: plan.compose.node)
             for (service, taken) in plan.compose.services where taken.image == image.name {
-                record.compose?.services[service]?.image = name
+                record.services[service]?.image = name
             }
         }
         for request in plan.definedVolumes { try await here.manager.send("POST", ["volumes", "create"], [], request) }
@@ -177,89 +177,5 @@ extension Migration {
         guard image.isPushed else { return image.name }
         try await here.manager.pushToCluster(image.name)
         return try await here.manager.pin(image.name).image
-    }
-
-    /// Reads a journal's files again, and refuses them if they no longer describe the containers, as from another shell.
-    func composeStacks(of record: MigrationRecord, _ sides: SpecTranslation) async throws -> [StackPlan] {
-        guard let compose = record.compose else { return [] }
-        let existing = Set(sides.here.services.map(\.name))
-        var stacks: [StackPlan] = []
-        for source in compose.projects {
-            let files = try await source.plan(here.manager)
-            let comparisons = ComposePlan.comparisons(of: files, sides.docker)
-            let lost = comparisons.filter { !existing.contains($0.container.serviceName) }.flatMap(\.lostData)
-            try Self.refuse(lost, "the files have changed since the take-over began")
-            try Self.refuse(
-                compose.acceptsDifferences || acceptsLosses ? [] : comparisons.compactMap(\.summary),
-                "the files or variables have changed since the take-over began. If that is intended, add --force")
-            stacks.append(try compose.stack(files, pin: Self.pin(compose, sides), existing: existing))
-        }
-        return stacks
-    }
-
-    /// Deploys the stacks at the same time, because each may need another's services. Those with published ports wait until
-    /// the others' services exist: nginx ends if it cannot resolve an upstream.
-    ///
-    /// - Returns: the moment at which all deployments had succeeded.
-    func deploy(_ stacks: [StackPlan], _ journal: inout MigrationJournal, _ sides: SpecTranslation) async throws
-        -> ContinuousClock.Instant
-    {
-        guard let compose = journal.record.compose else {
-            preconditionFailure("the journal is not of Compose's projects")
-        }
-        let present = try await here.manager.stackObjects()
-        try await awaitRemoved(
-            journal.record.services.filter { entry in !present.services.contains { $0.name == entry.name } })
-        try await removeNetworks(of: compose)
-        for request in compose.sharedNetworks where !present.networks.contains(where: { $0.Name == request.Name }) {
-            try await here.manager.send("POST", ["networks", "create"], [], request)
-        }
-        try await journal.confirm(here.manager)
-        // The preview has judged the losses before the containers were stopped.
-        let policy: DeploymentPolicy = policy(acceptsLosses: true)
-        let failures = await withTaskGroup(of: CommandFailure?.self) { [engine = here.manager] group in
-            let inner = stacks.filter { $0.services.allSatisfy(\.spec.ports.isEmpty) }
-            for stack in stacks {
-                group.addTask {
-                    let awaited = Set(inner.contains(stack) ? [] : inner.flatMap(\.services).map(\.spec.name))
-                    try? await MigrationWait(limit: .seconds(MigrationLimits.answerSeconds)).until(
-                        "services are missing"
-                    ) {
-                        awaited.subtracting(try await engine.get(["services"], as: [Docker.Service].self).map(\.name))
-                            .sorted()
-                    }
-                    return await StackDeployment(stack, policy, engine).run().failure
-                }
-            }
-            return await group.reduce(into: [CommandFailure]()) { if let failure = $1 { $0.append(failure) } }
-        }
-        if var failure = failures.first {
-            failure.message = failures.map(\.message).joined(separator: "\n")
-            throw failure
-        }
-        let moment = ContinuousClock.now
-        let services = try await here.manager.stackObjects().services.filter { compose.services[$0.name] != nil }
-        if let pin = Self.pin(compose, sides) { try await unpin(services.map(\.ID)) { $0 == pin.description } }
-        return moment
-    }
-
-    /// Returns the projects after a failed take-over, unless a task has started and may have written data.
-    ///
-    /// - Returns: whether they run again.
-    func giveBackUnused(_ journal: inout MigrationJournal) async throws -> Bool {
-        if journal.phase == .starting {
-            let stacks = journal.record.stacks
-            let services = try await here.manager.stackObjects().services.filter { stacks.contains($0.migrationStack) }
-            let hasStarted = try await here.manager.get(["tasks"], as: [Docker.Task].self).contains { task in
-                services.contains { $0.ID == task.ServiceID }
-                    && (task.Status.ContainerStatus?.ContainerID?.isEmpty == false || task.Status.State == "starting")
-            }
-            if hasStarted { return false }
-            try await removeHere(&journal)
-            try await journal.enter(.stopping, here.manager)
-        }
-        guard journal.phase == .stopping else { return false }
-        try await giveBack(journal, try await readProjects())
-        return true
     }
 }

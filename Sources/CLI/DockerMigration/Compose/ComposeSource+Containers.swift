@@ -5,7 +5,7 @@ import SwarmClient
 import SwarmCommands
 
 /// Stops and starts the containers of Compose's projects. Each function looks at what is there, so it can be repeated.
-extension Migration {
+extension ComposeSource {
     private func inspect(_ entry: ComposeRecord.Container) async throws -> Docker.Container? {
         try await docker.manager.ifPresent(["containers", entry.name, "json"], as: Docker.Container.self)
     }
@@ -17,7 +17,7 @@ extension Migration {
     }
 
     /// The containers lose their restart policy first, so that no reboot starts them beside the stack.
-    func stop(_ compose: ComposeRecord, _ journal: inout MigrationJournal) async throws {
+    func stop(_ journal: inout MigrationJournal) async throws {
         let never = Docker.ContainerRestartPolicy(Name: "no", MaximumRetryCount: 0)
         for entry in compose.containers {
             if let container = try await inspect(entry) { try await setRestartPolicy(of: container, to: never) }
@@ -40,11 +40,13 @@ extension Migration {
         }
     }
 
+    /// Docker completes the stop of an interrupted command, even after a start.
+    func settleStop(_ journal: inout MigrationJournal) async throws { try await stop(&journal) }
+
     /// A unit with `Restart=always` starts its project again.
-    func requireStopped(_ record: MigrationRecord, since time: Timestamp) async throws {
-        guard let names = try await record.compose?.containers(startedSince: time, readProjects().docker),
-            !names.isEmpty
-        else { return }
+    func requireStopped(since time: Timestamp) async throws {
+        let names: [String] = compose.containers(startedSince: time, try await migration.readProjects().docker)
+        if names.isEmpty { return }
         throw CommandFailure(
             "another program has started \(names.joined(separator: ", ")) again: disable the unit or job that runs `docker compose up`"
         )
@@ -54,7 +56,7 @@ extension Migration {
     private static let killed: Int32 = 137
 
     /// A network of the cluster cannot have the subnet of a bridge, nor the name of one of swarmd's.
-    func removeNetworks(of compose: ComposeRecord) async throws {
+    func removeNetworks() async throws {
         for entry in compose.containers {
             for network in try await inspect(entry)?.networks ?? [] where entry.endpoints[network] != nil {
                 try await docker.manager.send(
@@ -70,7 +72,7 @@ extension Migration {
         try await docker.manager.get(["networks"], as: [Docker.Network].self).first { $0.Name == network }?.Scope
     }
 
-    private func restoreNetworks(of compose: ComposeRecord) async throws {
+    private func restoreNetworks() async throws {
         for request in compose.removedNetworks where try await scope(of: request.Name ?? "") != "local" {
             try await docker.manager.send("POST", ["networks", "create"], [], request)
         }
@@ -85,9 +87,9 @@ extension Migration {
     }
 
     /// - Returns: the moment at which all containers ran.
-    func start(_ compose: ComposeRecord, _ journal: inout MigrationJournal) async throws -> ContinuousClock.Instant {
-        try await removeObjects(of: compose)
-        try await restoreNetworks(of: compose)
+    func startAgain(_ journal: inout MigrationJournal) async throws -> ContinuousClock.Instant {
+        try await removeObjects()
+        try await restoreNetworks()
         for wave in compose.waves {
             try await journal.confirm(here.manager)
             for entry in wave {
@@ -103,7 +105,7 @@ extension Migration {
             }
         }
         var steady = (starts: [String](), since: ContinuousClock.now)
-        try await wait.until("containers have not started \(journal.record.sourceTitle)") {
+        try await wait.until("containers have not started \(compose.title)") {
             let all = try await states(of: compose.containers)
             let isDue = ContinuousClock.now - steady.since >= .seconds(MigrationLimits.steadySeconds)
             let down = all.filter { $0.State.Status != "running" }
@@ -130,7 +132,7 @@ extension Migration {
     }
 
     /// Removes the stacks' networks, secrets and configs. One that another stack uses must not keep the projects down.
-    private func removeObjects(of compose: ComposeRecord) async throws {
+    private func removeObjects() async throws {
         var muted = here.manager
         muted.output = CommandOutput { _ in }
         do {
