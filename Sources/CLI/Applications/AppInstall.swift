@@ -67,7 +67,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             if stack.exportNotes != nil, !stack.storedValues.isEmpty {
                 Console.warning("the variables that an earlier attempt has stored for stack \(app.name) get new values")
             }
-            (stack.project, stack.storedValues) = (Application.project(app.compose, app.files), app.variables)
+            (stack.project, stack.storedValues) = (app.project, app.variables)
         }
         var policy = DeploymentPolicy(resolution: resolveImage, prunes: false)
         policy.wait = try wait.value()

@@ -101,8 +101,21 @@ package struct Application {
         }
     }
 
-    /// The start of an installed compose file, by which a later installation knows it.
-    static func heading(of id: String) -> String { "# The template \(id) of " }
+    private static func heading(of id: String) -> String { "# The template \(id) of " }
+
+    /// The files that an installation keeps.
+    var project: KeptProject {
+        var project: KeptProject = Self.project(compose, files)
+        project.notes.template = id
+        return project
+    }
+
+    /// Whether a stack's files began as this template. Those that 0.9.0 has stored, or that were deployed from a folder,
+    /// have no ID, and are known by their first comment.
+    func isOrigin(of project: KeptProject) -> Bool {
+        if let stored = project.notes.template { return stored == id }
+        return project.composeFiles.first?.bytes.starts(with: Self.heading(of: id).utf8) == true
+    }
 
     static func envFile(_ values: [String: String]) -> String {
         var project = KeptProject(folder: "")
@@ -158,7 +171,7 @@ package struct Application {
             throw CommandFailure(
                 "stack \(name) exists: change it with `swarmctl stack edit \(name)`, or choose another --name")
         }
-        let isSame = stack.project.composeFiles.first?.bytes.starts(with: Self.heading(of: id).utf8) == true
+        let isSame: Bool = isOrigin(of: stack.project)
         let mounts = (plan.services + (isSame ? try await stack.plan(engine).plan.services : [])).flatMap(
             \.spec.task.container.mounts)
         let own = mounts.compactMap(\.folderName).filter { $0.hasPrefix(name + "_") }

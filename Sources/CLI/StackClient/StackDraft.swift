@@ -23,8 +23,8 @@ package struct StackDraft: Codable, Hashable {
     var isRepeated: Bool?
     /// The values that the deployment stores as the stack's variables.
     var variables: [String: String]?
-    /// Whether the texts come from a catalogue of applications.
-    var isTemplate: Bool?
+    /// The ID of the application, if the texts come from a catalogue.
+    var template: String?
     /// The ``StackText/version`` that the edit began with, and those that it has deployed. Without any, ``compose`` is
     /// the only compose file.
     var versions: [String]?
@@ -36,7 +36,7 @@ package struct StackDraft: Codable, Hashable {
         async throws -> KeptDeployment
     {
         var stack = try await KeptStack(name, takesLastFiles: versions != nil, engine)
-        if isTemplate == true, stack.hasServices, versions?.contains(stack.version) != true {
+        if template != nil, stack.hasServices, versions?.contains(stack.version) != true {
             throw CommandFailure("stack \(name) exists already: choose another name")
         }
         try apply(to: &stack.project)
@@ -72,6 +72,8 @@ package struct StackDraft: Codable, Hashable {
 
     private func apply(to project: inout KeptProject) throws {
         if versions == nil { project.notes.composeFiles = Array(project.notes.composeFiles.prefix(1)) }
+        // An edit keeps the stored ID, but a text that replaces the files does not.
+        if versions == nil || template != nil { project.notes.template = template }
         let (first, editable) = (project.notes.composeFiles.first ?? "", project.editablePaths)
         var texts = [first: compose]
         for (name, text) in (files ?? [:]).sorted(by: { $0.key < $1.key }) {
@@ -215,8 +217,8 @@ extension EngineClient {
         let text = Mutex("")
         let output = CommandOutput { piece in text.withLock { $0 += piece } }
         let kept = try await draft.deployment(self, output: output)
-        let known = draft.isTemplate == true ? nil : draft.versions
-        let review = try await kept.review(known: known, isTemplate: draft.isTemplate == true)
+        let known = draft.template != nil ? nil : draft.versions
+        let review = try await kept.review(known: known, isTemplate: draft.template != nil)
         if known?.contains(kept.stack.version) == false { kept.stack.textDifference.forEach(output.line) }
         review.lines.forEach(output.line)
         let command =
@@ -240,7 +242,7 @@ extension EngineClient {
         guard let seen = draft.seen else { throw CommandFailure("nothing was deployed: preview the changes first") }
         let kept = try await draft.deployment(self, output: output)
         guard seen == kept.fingerprint else { throw KeptDeployment.outdatedPreview(of: draft.name) }
-        let isForeign = kept.stack.project.isUntrusted || draft.isTemplate == true
+        let isForeign = kept.stack.project.isUntrusted || draft.template != nil
         if isForeign || draft.versions?.contains(kept.stack.version) == false {
             let again = try await preview(draft)
             guard again.seen == seen else { throw KeptDeployment.outdatedPreview(of: draft.name) }

@@ -124,6 +124,17 @@ class Applications(CatalogueCase):
         self.swarmctl("stack", "env", "rm", "--all", self.name)
         self.fails_with("has left data", self.install, self.name, *host)
 
+    def test_installation_is_resumed_after_an_edit_of_its_first_comment(self) -> None:
+        self.offer(template(self.name))
+        host = ("--host", f"{self.name}.test")
+        self.install(self.name, *host)
+        key = self.logins(self.name)["KEY"]
+        self.swarmctl("stack", "edit", "--yes", self.name, EDITOR="sed -i 1d")
+        self.assertNotIn("# The template", self.swarmctl("stack", "files", self.name).text)
+        self.swarmctl("stack", "rm", self.name)
+        self.assertIn("last files and passwords are deployed again", self.install(self.name, *host).output)
+        self.assertEqual(self.inside("echo $KEY"), key)
+
     def test_front_door_asks_for_the_printed_password(self) -> None:
         self.offer(template(self.name))
         host = f"{self.name}.test"

@@ -54,6 +54,7 @@ extension KeptProject {
         (notes.isFromBrowser, isUntrusted) = (
             loader.kept?.notes.isFromBrowser == true, loader.kept?.isUntrusted == true
         )
+        notes.template = loader.kept?.notes.template
         notes.binds = plan.services.flatMap { service in
             service.relativeBinds.map { KeptBind(service: service.key, target: $0.target, path: $0.path) }
         }

@@ -9,6 +9,8 @@ public struct KeptProject: Hashable, Sendable {
         /// Whether the stack began in a browser. All its files are kept then, and other relative paths are treated as a
         /// commit's are.
         public var isFromBrowser = false
+        /// The ID of the application's template that the files began as. Edits keep it. Version 0.9.0 has not stored it.
+        public var template: String?
         /// The paths of the env files that were decrypted.
         public var encryptedFiles: [String] = []
         var profiles: [String] = []

@@ -57,7 +57,7 @@ function applicationForm(id, request, state, tell, fail) {
   form.onsubmit = event => {
     event.preventDefault();
     request({id, choices: choices(), accepted: asked}).then(offer => {
-      if (offer.compose) return openEditor({...offer, notes: offer.lines, isTemplate: true});
+      if (offer.compose) return openEditor({...offer, notes: offer.lines, template: id});
       say(`The removed stack ${offer.name} has left data that new passwords would not fit, so these are its last files.`);
       location.hash = `#/deploy/${offer.name}`;
     }, fail);

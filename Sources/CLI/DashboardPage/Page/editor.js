@@ -24,7 +24,7 @@ export function loadLibrary(library, title) {
   return loadedLibraries.get(library);
 }
 
-// Opens the editor with a new stack: its `compose`, and optionally `name`, `files`, `variables`, `notes` and `isTemplate`.
+// Opens the editor with a new stack: its `compose`, and optionally `name`, `files`, `variables`, `notes` and `template`.
 export function openEditor(draft) {
   offeredDraft = draft;
   location.hash = "#/deploy";

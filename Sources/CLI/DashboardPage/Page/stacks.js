@@ -55,7 +55,7 @@ export function deployView(closed, edited = "") {
     box("", variables, domain, overwritten, notes,
       box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, output, questions, line));
   const typed = () => ({name: name.value, ...files.changes(), variables: variables.values(), prune: prune.checked, versions,
-    isTemplate: offered.isTemplate, isRepeated: ownNames.has(name.value)});
+    template: offered.template, isRepeated: ownNames.has(name.value)});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
   function offer(draft) {
@@ -118,7 +118,7 @@ export function deployView(closed, edited = "") {
     const draft = seen;
     working("Deploying…", async () => {
       // The files and variables of a failed deployment may stay.
-      if (versions || offered.isTemplate) versions = [...versions ?? [], draft.version];
+      if (versions || offered.template) versions = [...versions ?? [], draft.version];
       files.completeDotEnv(draft.dotEnv);
       ownNames.add(draft.name);
       const settle = files.send();

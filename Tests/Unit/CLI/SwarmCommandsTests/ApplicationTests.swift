@@ -45,6 +45,20 @@ import Testing
         #expect(value.wholeMatch(of: try Regex(form)) != nil, "\(value)")
     }
 
+    @Test func `An installation is known by its stored ID, and without one by its first comment`() async throws {
+        let app: Application = try await application("")
+        var edited: KeptProject = app.project
+        edited.files[edited.path(of: "compose.yml")] = Array(Self.web.utf8)
+        #expect(app.isOrigin(of: edited))
+        edited.notes.template = nil
+        #expect(!app.isOrigin(of: edited))
+
+        var former: KeptProject = KeptProject(text: "# The template app of a catalogue\n" + Self.web, hidden: [:])
+        #expect(app.isOrigin(of: former))
+        former.notes.template = "other"
+        #expect(!app.isOrigin(of: former))
+    }
+
     @Test func `A JWT has its claims, and the signature of a key that the user sets`() async throws {
         let app = try await application(
             """

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Compose
 import DockerSchema
 import EngineFakes
 import SourceSchema
@@ -261,8 +262,33 @@ import Testing
             #expect(try await ComposeFolder().stack("deploy", Self.small, "--detach", on: engine).status == 0)
             var draft = StackDraft(name: "app", compose: Self.small, files: ["a": ""])
             #expect(await refusal { _ = try await client.preview(draft) }.contains("deployed from a folder"))
-            draft.isTemplate = true
+            draft.template = "wiki"
             #expect(await refusal { _ = try await client.preview(draft) }.contains("exists already"))
+        }
+    }
+
+    @Test func `A template's ID is stored, outlasts an edit, and goes with a text that replaces it`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            func template(after draft: StackDraft) async throws -> String? {
+                var confirmed: StackDraft = draft
+                let preview: StackDraftPreview = try await client.preview(draft)
+                confirmed.seen = preview.seen
+                confirmed.accepted = preview.questions
+                _ = try await lines(try await client.deploy(confirmed))
+                return try await KeptStack("app", client).project.notes.template
+            }
+            let text: String = "services: {web: {image: 'web:1'}}"
+            var draft: StackDraft = StackDraft(name: "app", compose: "# Wiki\n" + text)
+            draft.template = "wiki"
+            #expect(try await template(after: draft) == "wiki")
+            var edit: StackDraft = StackDraft(name: "app", compose: text)
+            edit.versions = try await client.stackSource("app").version.map { [$0] }
+            #expect(try await template(after: edit) == "wiki")
+            #expect(try await client.stackSource("app").compose == text)
+            var replacement: StackDraft = StackDraft(name: "app", compose: "# Mine\n" + text)
+            replacement.isRepeated = true
+            #expect(try await template(after: replacement) == nil)
         }
     }
 
