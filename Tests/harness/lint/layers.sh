@@ -40,7 +40,7 @@ if grep -rnE "${import}ArgumentParser|\bConsole\." Sources/CLI/StackClient >&2; 
     echo "StackClient takes its options as values, and writes to EngineClient.output" >&2
     failed=1
 fi
-# ManagerNode and WorkerNode must not import each other; only NodeDaemon imports both.
+# ManagerNode and WorkerNode must not import each other; NodeDaemon and LogReading import both.
 if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
     echo "ManagerNode must not import WorkerNode" >&2
     failed=1
