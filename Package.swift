@@ -100,7 +100,8 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Daemon": ["ManagerNode", "LocalContainers", "LogReading", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
-        "SwarmCommands", "Applications", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
+        "Operations", "GitDeploying", "CommandSupport", "ContainerCommands", "SwarmCommands", "Applications",
+        "DashboardPage", "Dashboard", "AppCommands", "DashboardCommands", "DockerMigration", "RootCommand", "swarmctl",
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
@@ -498,19 +499,45 @@ let shells: [Target] = [
             nioHTTP1, crypto,
         ], for: .none),
     module(
+        "Operations",
+        [
+            "Primitives", "LinuxSystem", "Age", "ClusterModel", "Access", "Deploying", "DockerSchema", "AccessSchema",
+            "SourceSchema", "Dockerfile", "ByteStreams", "Compose", "SOPS", "SwarmClient", "StackClient",
+            asyncHTTPClient, nioCore, nioHTTP1,
+        ], for: .none),
+    module(
+        "GitDeploying",
+        [
+            "Primitives", "LinuxSystem", "ClusterModel", "Deploying", "DockerSchema", "AccessSchema", "SourceSchema",
+            "Dockerfile", "Compose", "SOPS", "SwarmClient", "StackClient", "Operations", crypto,
+        ], for: .none),
+    module(
+        "CommandSupport",
+        [
+            "Primitives", "LinuxSystem", "ClusterModel", "Deploying", "DockerSchema", "AccessSchema", "Dockerfile",
+            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", argumentParser, nioCore, nioHTTP1,
+        ], for: .none),
+    module(
+        "ContainerCommands",
+        [
+            "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "Archives", "Dockerfile", "ImageContents",
+            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser,
+            asyncHTTPClient, nioCore, nioHTTP1, nioPosix,
+        ], for: .none),
+    module(
         "SwarmCommands",
         [
-            "Access", "AccessSchema", "SourceSchema", "ByteStreams", "Age", "SOPS", "Deploying", "StackClient",
-            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
-            "HostCheck", "ImageContents", "SwarmClient", "LocalLab", "MachineSetup", argumentParser, asyncHTTPClient,
-            "ClusterState", nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
+            "Primitives", "LinuxSystem", "ClusterModel", "ClusterState", "Access", "Deploying", "DockerSchema",
+            "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab",
+            "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport", "ContainerCommands",
+            argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
         ], for: .none),
     module("CToml"),
     module(
         "Applications",
         [
-            "Primitives", "ClusterModel", "Access", "LinuxSystem", "Compose", "DockerSchema", "AccessSchema",
-            "ClusterState", "SwarmClient", "StackClient", "SwarmCommands", "CToml", "YAMLTree", argumentParser, crypto,
+            "Primitives", "LinuxSystem", "CToml", "YAMLTree", "ClusterModel", "ClusterState", "Access", "DockerSchema",
+            "AccessSchema", "Compose", "SwarmClient", "StackClient", "Operations", "GitDeploying", crypto,
         ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(
@@ -519,23 +546,34 @@ let shells: [Target] = [
     module(
         "Dashboard",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
-            "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
-            "Applications", "Sealing", "Access", "Age", "SSHKeys", "MachineSetup", crypto, x509, asn1,
-            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
+            "Primitives", "LinuxSystem", "SSHKeys", "ClusterModel", "DockerSchema", "AccessSchema", "SourceSchema",
+            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "Applications", "DashboardPage",
+            asyncHTTPClient, crypto, x509, asn1, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
+        ], for: .none),
+    module(
+        "AppCommands",
+        [
+            "LinuxSystem", "ClusterModel", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport",
+            "Applications", argumentParser,
+        ], for: .none),
+    module(
+        "DashboardCommands",
+        [
+            "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "AccessSchema", "SwarmClient", "StackClient",
+            "Operations", "CommandSupport", "Dashboard", argumentParser,
         ], for: .none),
     module(
         "DockerMigration",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
-            "SourceSchema",
-            "SwarmClient", "StackClient", "SwarmCommands", argumentParser, asyncHTTPClient, nioCore,
+            "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "SourceSchema", "Archives", "Dockerfile",
+            "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser, asyncHTTPClient,
+            nioCore,
         ], for: .none),
     module(
         "RootCommand",
         [
-            "Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Applications", "Dashboard",
-            "DockerMigration", argumentParser,
+            "Primitives", "ClusterModel", "SwarmClient", "StackClient", "CommandSupport", "SwarmCommands",
+            "AppCommands", "DashboardCommands", "DockerMigration", argumentParser,
         ], for: .none),
     program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exports: "no-exports.map"),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
@@ -543,6 +581,7 @@ let shells: [Target] = [
         "SwarmCommands",
         [
             "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand", "Applications",
+            "Operations", "GitDeploying", "CommandSupport", "ContainerCommands", "AppCommands", "DashboardCommands",
             "Access", "StackClient", "AccessSchema", "SourceSchema", "TestSupport",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,

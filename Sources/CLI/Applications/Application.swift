@@ -1,11 +1,11 @@
 import AccessSchema
 import ClusterModel
-import Compose
+package import Compose
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 package import SwarmClient
-import SwarmCommands
 
 /// A template as a stack that can be deployed. It is read like kept files: no file or variable of this machine has a
 /// part in it. Its texts are those of the dashboard's editor.
@@ -15,6 +15,14 @@ package struct Application {
         var values: [String: String]?
         /// Whether the front door asks for a password.
         var protects: Bool?
+
+        package init(stack: String? = nil, host: String? = nil, values: [String: String]? = nil, protects: Bool? = nil)
+        {
+            self.stack = stack
+            self.host = host
+            self.values = values
+            self.protects = protects
+        }
     }
 
     package let name, compose: String
@@ -24,10 +32,10 @@ package struct Application {
     package private(set) var variables: [String: String] = [:]
     /// Whether a route or a value has the host name.
     package let needsHost: Bool
-    let id: String
-    let hosts: Set<String>
-    let plan: StackPlan
-    private(set) var values: [String: String] = [:]
+    package let id: String
+    package let hosts: Set<String>
+    package let plan: StackPlan
+    package private(set) var values: [String: String] = [:]
     private let choices: Choices
     private let doorPassword = TemplateValues.random(24)
     private let title: [String]
@@ -104,7 +112,7 @@ package struct Application {
     private static func heading(of id: String) -> String { "# The template \(id) of " }
 
     /// The files that an installation keeps.
-    var project: KeptProject {
+    package var project: KeptProject {
         var project: KeptProject = Self.project(compose, files)
         project.notes.template = id
         return project
@@ -117,13 +125,13 @@ package struct Application {
         return project.composeFiles.first?.bytes.starts(with: Self.heading(of: id).utf8) == true
     }
 
-    static func envFile(_ values: [String: String]) -> String {
+    package static func envFile(_ values: [String: String]) -> String {
         var project = KeptProject(folder: "")
         project.values = values
         return project.environmentFile
     }
 
-    static func project(_ compose: String, _ files: [String: String]) -> KeptProject {
+    package static func project(_ compose: String, _ files: [String: String]) -> KeptProject {
         var project = KeptProject(text: compose, hidden: [:])
         for (path, text) in files { project.files[project.path(of: path)] = Array(text.utf8) }
         return project
@@ -158,7 +166,7 @@ package struct Application {
     /// A deployment prints these itself.
     package var warnings: [String] { Self.section("Warnings", WarningSummary.lines(plan.warnings)) }
 
-    static func section(_ title: String, _ lines: [String]) -> [String] {
+    package static func section(_ title: String, _ lines: [String]) -> [String] {
         lines.isEmpty ? [] : [title + ":"] + lines.map { "  " + $0 }
     }
 
@@ -202,13 +210,13 @@ extension StackPlan {
             .map { String($0.dropFirst(2)) + ($1.namesFile ? "" : "/.keep") }
     }
 
-    var addresses: [String] {
+    package var addresses: [String] {
         services.flatMap(\.spec.httpRoutes).flatMap { route in
             route.hosts.map { "\($0.isPrivate && !route.hasLogin ? "http" : "https")://\($0)\(route.path)" }
         }
     }
 
-    var lines: [String] {
+    package var lines: [String] {
         let ports = services.filter { !$0.spec.ports.isEmpty }.map { service in
             "\(service.key): " + service.spec.ports.map { "\($0.publishedPort)/\($0.protocol)" }.joined(separator: " ")
         }

@@ -2,18 +2,18 @@ import Compose
 import Crypto
 import DockerSchema
 import FoundationEssentials
+import GitDeploying
 import Glibc
 import LinuxSystem
 import Primitives
-import StackClient
+package import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// A folder of templates in Dokploy's format: `blueprints/NAME/{docker-compose.yml,template.toml,meta.json}`.
 package struct Catalogue: Sendable {
     /// The content of `meta.json`.
     package struct Entry: Codable, Sendable {
-        var id, name, version, description: String?
+        package var id, name, version, description: String?
         var tags: [String]?
     }
 
@@ -25,7 +25,7 @@ package struct Catalogue: Sendable {
     /// Set if these are the files of an earlier fetch.
     package private(set) var warning: String?
     /// They are a stranger's, so no link leads out of them.
-    let files: Checkout
+    package let files: Checkout
     private var prefix: String { File.isDirectory(files.root + "/blueprints") ? "blueprints/" : "" }
 
     /// - Parameters:
@@ -99,7 +99,7 @@ package struct Catalogue: Sendable {
             && ["docker-compose.yml", "template.toml"].contains { (try? files.resolve("\(prefix)\(id)/\($0)")) != nil }
     }
 
-    func text(_ name: String, of id: String) throws -> String {
+    package func text(_ name: String, of id: String) throws -> String {
         do {
             let text = FileText.decoded(try files.bytes("\(prefix)\(id)/\(name)", limit: AppLimits.fileBytes))
             guard let text else { throw UnreadableFile.other("it is not UTF-8") }

@@ -1,24 +1,24 @@
 import Access
-import AccessSchema
+package import AccessSchema
 import ClusterModel
 import ClusterState
-import Compose
+package import Compose
 import Primitives
 
 /// The settings of a template that reach beyond its stack, and so need the installer's consent: all that a deployer's
 /// rules refuse, except for published ports and the installer's own host names.
-enum HostAccess {
+package enum HostAccess {
     /// A deployer gets a socket that can only view in place of these. An administrator's deployment does not.
     private static let sockets = ["/var/run/docker.sock", "/run/docker.sock", "/run/swarm/view/swarm.sock"]
 
     /// Whether an absolute path lies below the folder in which templates are read.
-    static func isInProject(_ path: String) -> Bool {
+    package static func isInProject(_ path: String) -> Bool {
         let (names, folder) = (path.pathNames, Application.project("", [:]).folder.pathNames)
         return names.starts(with: folder) && !names.contains("..")
     }
 
     /// Judges the plan as in an empty cluster, and adds the findings of a real one.
-    static func of(_ plan: StackPlan, hosts: Set<String>, _ findings: [PolicyFinding] = []) -> [String] {
+    package static func of(_ plan: StackPlan, hosts: Set<String>, _ findings: [PolicyFinding] = []) -> [String] {
         let rules = Confinement(of: plan.name, in: ClusterTables())
         var (refusals, lines, own) = ([PolicyRefusal](), [String](), [PredefinedNetwork.loopback.rawValue])
         for case .created(let network) in plan.networks {

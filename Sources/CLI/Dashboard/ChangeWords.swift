@@ -1,5 +1,4 @@
 import StackClient
-import SwarmCommands
 
 /// A change of a service as people say it: without digests, and without the values of variables. Pure.
 enum ChangeWords {

@@ -2,6 +2,7 @@ import AccessSchema
 import Applications
 import DockerSchema
 import NIOHTTP1
+import Operations
 import SwarmClient
 
 /// The requests of the page's gallery of applications, below `/apps`. None names a catalogue, because the dashboard

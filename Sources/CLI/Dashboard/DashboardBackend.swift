@@ -1,9 +1,9 @@
 import AccessSchema
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Queries the cluster through the API for the page. Concurrent requests share one result.
 actor DashboardBackend {
@@ -58,7 +58,7 @@ actor DashboardBackend {
     }
 
     nonisolated func service(_ id: String) async throws -> DashboardService {
-        let service = try await engine.get(["services", id], Inspection.asSent, as: Docker.Service.self)
+        let service = try await engine.get(["services", id], EngineClient.asSent, as: Docker.Service.self)
         let inside =
             try await engine.tasks(ofServices: [service.ID])[service.ID] ?? TasksOfService(tasks: [], current: [])
         let nodes = try await engine.nodes(of: inside.tasks)

@@ -10,7 +10,7 @@ import Synchronization
 import X509
 
 /// The dashboard's TLS certificate. It is reloaded from its files, so that a renewal needs no restart.
-final class DashboardCertificate: Sendable {
+package final class DashboardCertificate: Sendable {
     private struct State {
         /// The file contents at the last read, even if they were unusable.
         var files: [[UInt8]]
@@ -25,7 +25,7 @@ final class DashboardCertificate: Sendable {
     ///   - certificate: PEM file of the certificate, followed by its chain.
     ///   - key: PEM file of the certificate's key.
     /// - Throws: ``CommandFailure`` naming the file that cannot be used.
-    init(certificate: String, key: String) throws {
+    package init(certificate: String, key: String) throws {
         (self.certificate, self.key) = (certificate, key)
         let files = try DashboardCertificate.read(certificate, key)
         state = Mutex(State(files: files, context: try DashboardCertificate.context(files, certificate, key)))
@@ -40,7 +40,7 @@ final class DashboardCertificate: Sendable {
 
     var context: NIOSSLContext { state.withLock { $0.context } }
     /// The chain and the key, in PEM. The chain's file may hold the key too.
-    var texts: (certificate: String, key: String) {
+    package var texts: (certificate: String, key: String) {
         get throws {
             let files = state.withLock { $0.files.map { String(decoding: $0, as: UTF8.self) } }
             let chain = try PEMDocument.parseMultiple(pemString: files[0]).filter { $0.discriminator == "CERTIFICATE" }
@@ -49,7 +49,7 @@ final class DashboardCertificate: Sendable {
     }
 
     /// A new certificate and its key, in PEM.
-    static func selfSigned(host: String?) throws -> (certificate: String, key: String) {
+    package static func selfSigned(host: String?) throws -> (certificate: String, key: String) {
         let secret = P256.Signing.PrivateKey()
         let key = Certificate.PrivateKey(secret)
         let name = try DistinguishedName { CommonName("Swarm dashboard") }
@@ -66,7 +66,7 @@ final class DashboardCertificate: Sendable {
     }
 
     /// SHA-256, as browsers show it.
-    static func fingerprint(of pem: String) throws -> String {
+    package static func fingerprint(of pem: String) throws -> String {
         Hexadecimal.text(of: Array(SHA256.hash(data: try PEMDocument(pemString: pem).derBytes)))
     }
 

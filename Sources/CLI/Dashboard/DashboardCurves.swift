@@ -2,9 +2,9 @@ import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import LinuxSystem
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 enum DashboardSpan: String {
     case hour, day

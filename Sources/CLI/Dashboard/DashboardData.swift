@@ -1,9 +1,9 @@
 import AccessSchema
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The volumes and bound folders that a stack's services use. Pure.
 struct DashboardData: Codable, Hashable {

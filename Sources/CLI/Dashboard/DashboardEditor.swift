@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import Operations
 import SourceSchema
 import StackClient
 import SwarmClient

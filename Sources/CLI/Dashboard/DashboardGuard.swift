@@ -1,8 +1,8 @@
 import ClusterModel
 import FoundationEssentials
+import Operations
 import Primitives
 import SwarmClient
-import SwarmCommands
 
 /// The parts of a request that identify its sender.
 struct DashboardCaller: Hashable {
@@ -41,7 +41,7 @@ struct DashboardCaller: Hashable {
 /// origin.
 ///
 /// Other pages in the same browser must not reach the dashboard, not even through a name that resolves to this machine.
-struct DashboardGuard {
+package struct DashboardGuard {
     enum Verdict: Hashable {
         case admitted
         /// Admitted through the link; the browser presents this cookie from now on.
@@ -250,7 +250,7 @@ struct DashboardGuard {
     }
 
     /// Whether the text is an IP address or a host name without a port.
-    static func isName(_ text: String) -> Bool {
+    package static func isName(_ text: String) -> Bool {
         if AddressText.isValid(text) { return true }
         return !text.isEmpty && text.utf8.allSatisfy { $0.isLetterOrDigit || "-._".utf8.contains($0) }
     }
@@ -268,7 +268,7 @@ struct DashboardGuard {
     }
 
     /// 256 random bits.
-    static func secret() -> String {
+    package static func secret() -> String {
         Hexadecimal.text(of: (0..<32).map { _ in UInt8.random(in: .min ... .max) })
     }
 }

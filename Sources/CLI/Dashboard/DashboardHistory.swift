@@ -1,9 +1,9 @@
 import AccessSchema
 import DockerSchema
+import Operations
 import SourceSchema
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// A stack's past and its source, for the page. Pure.
 struct DashboardHistory: Codable, Hashable {

@@ -1,12 +1,12 @@
 import Compose
 import Glibc
 import LinuxSystem
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The dashboard's login password.
-struct DashboardPassword: Hashable {
+package struct DashboardPassword: Hashable {
     private let bytes: [UInt8]
 
     /// - Throws: ``CommandFailure`` if the password is too short.
@@ -21,7 +21,7 @@ struct DashboardPassword: Hashable {
     }
 
     /// - Throws: ``CommandFailure`` if other users can read the file.
-    init(file path: String) throws {
+    package init(file path: String) throws {
         let text: String
         do {
             let file = try File.open(path, O_RDONLY)

@@ -1,7 +1,7 @@
 import ByteStreams
 import DockerSchema
+import Operations
 import SwarmClient
-import SwarmCommands
 
 struct DashboardLogQuery: Hashable {
     var since: String?

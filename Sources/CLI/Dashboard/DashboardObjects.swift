@@ -2,10 +2,10 @@ import AccessSchema
 import ClusterModel
 import Compose
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 enum DashboardKind: String, CaseIterable {
     case secrets, configs, networks, volumes, images

@@ -1,10 +1,10 @@
 import AccessSchema
 import ClusterModel
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The cluster as the page shows it: rows of text, keyed by the field names of the listings. Pure.
 struct DashboardOverview: Codable, Hashable {
@@ -26,7 +26,7 @@ struct DashboardOverview: Codable, Hashable {
 
     init(_ survey: ClusterSurvey) throws {
         let (nodes, services, ended, usage) = (survey.nodes, survey.services, survey.ended, survey.usage)
-        let output = try OutputOptions.with()
+        let style = RowStyle(isTable: true)
         let machines = DashboardOverview.byKey("ID", usage.machines(by: .name))
         self.nodes = nodes.map { node in
             var row = survey.row(of: node)
@@ -40,7 +40,7 @@ struct DashboardOverview: Codable, Hashable {
         advice = survey.advice
         inMaintenance = survey.stacksInMaintenance
         self.services = services.map { service in
-            let row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
+            let row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, style)
             return row.merging(used[service.Spec.Name ?? ""] ?? [:]) { own, _ in own }
         }.sorted { ($0["Stack"] ?? "", $0["Name"] ?? "") < ($1["Stack"] ?? "", $1["Name"] ?? "") }
         gaps = usage.gaps
@@ -64,9 +64,9 @@ struct DashboardOverview: Codable, Hashable {
     }
 
     private static func row(
-        of service: Docker.Service, ended: Int, _ output: OutputOptions
+        of service: Docker.Service, ended: Int, _ style: RowStyle
     ) -> [String: String] {
-        var row = ServiceListing.row(service, output)
+        var row = ServiceListing.row(service, style)
         row["ID"] = service.ID
         row["Stack"] = service.stackName
         row["Scale"] = (service.Spec.Mode?.Replicated.map { $0.Replicas ?? 1 }).map { "\($0)" }
@@ -129,11 +129,11 @@ struct DashboardService: Codable, Hashable {
         settings = DashboardSetting.all(of: service.Spec.TaskTemplate, networks: networks)
         let (tasks, current) = (inside.tasks, inside.current)
         summary = ServiceProgress(service, tasks: tasks, current: current).summary
-        let output = try OutputOptions.with(format: "json", isWhole: true)
+        let style = RowStyle(isTable: false, isWhole: true)
         let notes = Dictionary(tasks.map { ($0.ID, $0.activity ?? TaskListing.dataNote($0, now: now)) }) { first, _ in
             first
         }
-        self.tasks = TaskListing.rows(of: tasks, nodes: nodes, now: now, output).map { row in
+        self.tasks = TaskListing.rows(of: tasks, nodes: nodes, now: now, style).map { row in
             var row = row
             row["Image"] = row["Image"].map(ImageText.withoutDigest)
             row["Note"] = notes[row["ID"] ?? ""] ?? nil

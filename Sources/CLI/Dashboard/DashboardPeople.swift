@@ -1,7 +1,7 @@
 import AccessSchema
 import DockerSchema
+import Operations
 import SwarmClient
-import SwarmCommands
 
 /// The requests of the page's users and logins, below `/people`.
 enum DashboardPeople: Hashable {

@@ -1,8 +1,8 @@
 import DashboardPage
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
-import SwarmCommands
 
 /// The dashboard's routes. They expose only the parts of the API that the page needs.
 enum DashboardRoute: Hashable {

@@ -1,8 +1,8 @@
 import AccessSchema
 import FoundationEssentials
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 import Synchronization
 
 /// The API as one identity sees it. Browsers share a seat only if they have the same rights, because its backend shares

@@ -1,19 +1,19 @@
-import ClusterModel
+package import ClusterModel
 import DashboardPage
 import DockerSchema
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
+import Operations
 import Primitives
 import SourceSchema
 import StackClient
-import SwarmClient
-import SwarmCommands
+package import SwarmClient
 import Synchronization
 
 /// The dashboard's HTTP server.
-final class DashboardServer: Sendable {
+package final class DashboardServer: Sendable {
     /// Serves the browsers that came by the link or with the shared password; nil if there is neither.
     private let own: DashboardSeat?
     private let loginSocket: String?
@@ -24,10 +24,10 @@ final class DashboardServer: Sendable {
     private let shells = DashboardShells()
     private let start = ContinuousClock.now
     /// The path and query of the URL that opens the dashboard.
-    let link: String
+    package let link: String
 
     /// Creates a server that is opened by a one-time link, in one browser.
-    init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
+    package init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
         own = DashboardSeat(engine)
         (loginSocket, isBehindDoor) = (nil, nil)
         self.certificate = certificate
@@ -42,7 +42,7 @@ final class DashboardServer: Sendable {
     /// Creates a server at which any number of browsers log in, with the shared password or as themselves.
     ///
     /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
-    init(
+    package init(
         _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
         certificate: DashboardCertificate? = nil
     ) {
@@ -55,7 +55,7 @@ final class DashboardServer: Sendable {
     }
 
     /// Creates a server without rights of its own, at which people log in as themselves.
-    init(_ served: ServedDashboard, loginSocket: String) throws {
+    package init(_ served: ServedDashboard, loginSocket: String) throws {
         own = nil
         self.loginSocket = loginSocket
         isBehindDoor = !served.host.isEmpty
@@ -67,7 +67,7 @@ final class DashboardServer: Sendable {
     /// Serves until the task is cancelled.
     ///
     /// - Parameter onListening: called with the bound port.
-    func run(_ host: String, port: Int, onListening: (Int) -> Void) async throws {
+    package func run(_ host: String, port: Int, onListening: (Int) -> Void) async throws {
         let server: any Channel
         do { server = try await bootstrap.bind(host: host, port: port).get() } catch {
             throw CommandFailure("cannot listen on \(PublishedPortText.host(host)):\(port): \(error)")
@@ -78,7 +78,7 @@ final class DashboardServer: Sendable {
     }
 
     /// Serves sockets that listen already, until the task is cancelled.
-    func run(sockets: [Int32], onListening: () -> Void) async throws {
+    package func run(sockets: [Int32], onListening: () -> Void) async throws {
         var servers: [any Channel] = []
         for socket in sockets { servers.append(try await bootstrap.withBoundSocket(socket).get()) }
         onListening()

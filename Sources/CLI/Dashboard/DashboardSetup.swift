@@ -1,11 +1,10 @@
 import ClusterModel
 import DockerSchema
-import MachineSetup
+import Operations
 import SSHKeys
 import SourceSchema
 import StackClient
 import SwarmClient
-import SwarmCommands
 import Synchronization
 
 /// The requests of the page's settings, below `/setup`. Each does what one command does, with the form's fields in place
@@ -143,7 +142,7 @@ extension DashboardSetup.Change {
         case .scheduleImageCheck(let interval): try await engine.scheduleImageCheck(interval)
         case .allow(let wish):
             if wish.hosts.isEmpty, wish.ports.isEmpty, !wish.asItRuns { return }
-            try await StackAllow.allow(
+            try await StackExceptions.allow(
                 hosts: wish.hosts, ports: wish.ports, asItRuns: wish.asItRuns, toStack: wish.name, engine)
         case .poll(let name): try await engine.send("POST", ["stacks", name, "source", "sync"])
         case .unfollow(let name): try await engine.send("DELETE", ["stacks", name, "source"])

@@ -4,7 +4,6 @@ import DockerSchema
 import NIOCore
 import Primitives
 import SwarmClient
-import SwarmCommands
 
 /// A line of a stream to the page. It is JSON, so that container output cannot imitate other content.
 struct DashboardLine: Codable, Hashable {

@@ -1,7 +1,6 @@
 import DockerSchema
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// A task as a box in the picture of the cluster. It is small, because the page asks for thousands. Pure.
 struct DashboardTask: Codable, Hashable {

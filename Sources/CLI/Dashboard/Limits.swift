@@ -1,5 +1,5 @@
 /// All limits of this module.
-enum DashboardLimits {
+package enum DashboardLimits {
     /// Tasks in the dashboard's picture of the cluster.
     static let picturedTasks: UInt64 = 10_000
     /// Size of a dashboard request, and the timeout for receiving it.
@@ -26,8 +26,8 @@ enum DashboardLimits {
     /// Lifetime of the cookie that marks a browser as known.
     static let knownBrowserSeconds = 365 * 24 * 3600
     /// Timeout for a manager to serve a dashboard that was just enabled.
-    static let enableSeconds = 30
-    static let enablePollMilliseconds = 200
+    package static let enableSeconds = 30
+    package static let enablePollMilliseconds = 200
     /// Validity of a self-signed certificate, which begins a day early for browsers with a wrong clock.
     static let selfSignedDays = 3650.0
     /// Shells that are open at once, in all browsers together.
@@ -58,5 +58,5 @@ enum DashboardLimits {
     static let guessOfAllSeconds: Int64 = 1
     /// Interval at which the dashboard's certificate files are checked.
     static let certificateSeconds = 60
-    static let certificateBytes = 1 << 20
+    package static let certificateBytes = 1 << 20
 }

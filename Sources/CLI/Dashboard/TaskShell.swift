@@ -1,8 +1,8 @@
 import ClusterModel
 import DockerSchema
 import NIOCore
+import Operations
 import SwarmClient
-import SwarmCommands
 
 /// The size of a terminal in characters.
 struct ShellSize: Codable, Hashable, Sendable {

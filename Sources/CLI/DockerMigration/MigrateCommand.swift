@@ -1,10 +1,11 @@
 package import ArgumentParser
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 package struct MigrateCommand: AsyncParsableCommand {
     package static let configuration = CommandConfiguration(

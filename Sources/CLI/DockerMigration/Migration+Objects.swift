@@ -1,12 +1,13 @@
 import AsyncHTTPClient
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
 import NIOCore
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Copies the objects that services need. Docker's services keep running, and each step can be repeated.
 extension Migration {

@@ -1,8 +1,9 @@
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The steps on services that every source needs. Each function looks at what is there, so it can be repeated.
 extension Migration {

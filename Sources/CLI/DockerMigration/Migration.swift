@@ -1,9 +1,10 @@
+import CommandSupport
 import DockerSchema
 import Glibc
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Carries out a migration from a ``MigrationSource``. The plans decide; this type does the I/O, in the journal's order.
 struct Migration {

@@ -2,7 +2,6 @@ import Compose
 import DockerSchema
 import Primitives
 import StackClient
-import SwarmCommands
 
 /// A snapshot of one side of a migration: Docker's swarm, or this cluster.
 struct MigrationCluster {

@@ -3,9 +3,9 @@ import AsyncHTTPClient
 import ClusterModel
 import DockerSchema
 import NIOCore
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 import Synchronization
 
 /// Temporary containers through which a migration reads and writes a node's volumes.

@@ -4,10 +4,10 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import LinuxSystem
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The output of `migrate docker --dry-run`.
 struct MigrationReport {

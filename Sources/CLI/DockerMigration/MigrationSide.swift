@@ -1,9 +1,10 @@
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The connections to one side of a migration: to a manager, and to the daemons of the other nodes.
 final class MigrationSide {

@@ -2,7 +2,6 @@ import ClusterModel
 import DockerSchema
 import Primitives
 import StackClient
-import SwarmCommands
 
 /// Edits of Docker's specs. They work on JSON, so that fields which this project does not know survive.
 extension MigrationRecord.Service {

@@ -2,7 +2,6 @@ import ClusterModel
 import DockerSchema
 import Primitives
 import StackClient
-import SwarmCommands
 
 /// The networks, secrets, configs, node labels and images that must be copied before services can start here. Pure.
 struct ObjectPlan {

@@ -1,7 +1,6 @@
 import ClusterModel
 import DockerSchema
 import SwarmClient
-import SwarmCommands
 
 /// Decides whether stacks can return to Docker, and what they would lose. Pure.
 struct ReturnPlan {

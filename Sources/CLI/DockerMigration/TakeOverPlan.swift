@@ -1,7 +1,6 @@
 import DockerSchema
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Decides which services and volumes a take-over moves, what will differ, and what prevents it. Pure.
 struct TakeOverPlan {

@@ -1,7 +1,7 @@
 package import DockerSchema
 import FoundationEssentials
 import HostCheck
-import SwarmClient
+package import SwarmClient
 
 /// The steps that `init MACHINE…` and `node add` share. `check` changes nothing; each other step skips what is done.
 package struct ClusterSetup {

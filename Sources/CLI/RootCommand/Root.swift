@@ -1,7 +1,8 @@
-import Applications
+import AppCommands
 public import ArgumentParser
 import ClusterModel
-import Dashboard
+import CommandSupport
+import DashboardCommands
 import DockerMigration
 import Glibc
 import StackClient

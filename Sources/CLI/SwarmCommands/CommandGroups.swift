@@ -1,4 +1,5 @@
 package import ArgumentParser
+import ContainerCommands
 import LocalLab
 
 extension CommandGroup {
@@ -24,20 +25,10 @@ extension CommandGroup {
                 ]),
             CommandGroup(
                 name: "Container",
-                subcommands: [
-                    RunCommand.self, PSCommand.self, ExecCommand.self, LogsCommand.self, AttachCommand.self,
-                    CreateCommand.self, StartCommand.self, StopCommand.self, RestartCommand.self, KillCommand.self,
-                    RemoveCommand.self, InspectCommand.self, StatsCommand.self, TopCommand.self, CopyCommand.self,
-                    WaitCommand.self, PauseCommand.self, UnpauseCommand.self, RenameCommand.self, PortCommand.self,
-                    PortForwardCommand.self, DiffCommand.self, CommitCommand.self, ExportCommand.self,
-                    ContainerCommand.self, VolumeCommand.self,
-                ]),
+                subcommands: TopLevelCommands.ofContainers + [VolumeCommand.self]),
             CommandGroup(
                 name: "Image",
-                subcommands: [
-                    ImageCommand.self, BuildCommand.self, BuilderCommand.self, ManifestCommand.self, LoginCommand.self,
-                    LogoutCommand.self, RegistryCommand.self, SearchCommand.self,
-                ]),
+                subcommands: TopLevelCommands.ofImages),
             CommandGroup(
                 name: "Machine",
                 subcommands: [

@@ -40,6 +40,12 @@ if grep -rnE "${import}ArgumentParser|\bConsole\." Sources/CLI/StackClient >&2; 
     echo "StackClient takes its options as values, and writes to EngineClient.output" >&2
     failed=1
 fi
+# The dashboard calls the same code as the commands, and that code knows no command line.
+commands="ArgumentParser|CommandSupport|[A-Za-z]+Commands|LocalLab|MachineSetup|DockerMigration|RootCommand"
+if grep -rnE "$import($commands)\$" Sources/CLI/{SwarmClient,Operations,GitDeploying,Applications,Dashboard} >&2; then
+    echo "only modules of commands import ArgumentParser or each other: move what both need to Operations" >&2
+    failed=1
+fi
 # ManagerNode and WorkerNode must not import each other; NodeDaemon and LogReading import both.
 if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
     echo "ManagerNode must not import WorkerNode" >&2

@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import Operations
 import Primitives
 
 /// Compares a container of Compose with a service's spec. The result names settings, but no value that may be a

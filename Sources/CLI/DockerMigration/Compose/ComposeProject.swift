@@ -1,11 +1,11 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import Dockerfile
 import FoundationEssentials
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// A Compose project's files, as a deployment would read them.
 struct ComposeProject {

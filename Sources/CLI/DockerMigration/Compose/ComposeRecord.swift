@@ -1,9 +1,9 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import Primitives
 import StackClient
-import SwarmCommands
 
 /// The part of a journal that only Compose's projects have. It holds no value of a variable: each command reads the
 /// files again.

@@ -1,10 +1,10 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import FoundationEssentials
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The output of `migrate compose`.
 extension ComposePlan {

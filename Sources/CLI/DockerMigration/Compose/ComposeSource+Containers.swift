@@ -1,8 +1,9 @@
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Stops and starts the containers of Compose's projects. Each function looks at what is there, so it can be repeated.
 extension ComposeSource {

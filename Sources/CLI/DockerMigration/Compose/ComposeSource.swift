@@ -1,9 +1,9 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Compose's projects on this machine, whose files are deployed here. Their daemon need not be in a swarm.
 struct ComposeSource: MigrationSource {

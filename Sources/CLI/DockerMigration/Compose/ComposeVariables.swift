@@ -1,6 +1,8 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
+import Operations
 import SourceSchema
 import StackClient
 import SwarmClient

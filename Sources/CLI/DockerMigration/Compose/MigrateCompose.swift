@@ -1,12 +1,13 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import Dockerfile
 import FoundationEssentials
+import Operations
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 struct MigrateCompose: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,11 +1,11 @@
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import Glibc
 import LinuxSystem
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Reads and checks Compose's projects, and copies their images, before their journal begins.
 extension Migration {

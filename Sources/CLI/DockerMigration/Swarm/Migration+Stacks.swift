@@ -3,7 +3,6 @@ import DockerSchema
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// Reads and checks the stacks of Docker's swarm, and begins their journal.
 extension Migration {

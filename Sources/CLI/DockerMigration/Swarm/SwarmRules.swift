@@ -1,7 +1,6 @@
 import ClusterModel
 import DockerSchema
 import SwarmClient
-import SwarmCommands
 
 /// The rules for a journal of stacks from Docker's swarm.
 struct SwarmRules: SourceRules {

@@ -1,9 +1,9 @@
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import Primitives
 import StackClient
 import SwarmClient
-import SwarmCommands
 
 /// The services of Docker's swarm, which are created here from their specs.
 struct SwarmSource: MigrationSource {

@@ -49,6 +49,6 @@ package enum BackupRepositories {
             added = try await engine.post(path, [], request)
         }
         engine.output.line("\(added.Status == .created ? "Created" : "Opened") the repository \(added.Name)")
-        if let hint = added.Hint { engine.output.error("NOTE: " + hint) }
+        if let hint = added.Hint { engine.output.note(hint) }
     }
 }

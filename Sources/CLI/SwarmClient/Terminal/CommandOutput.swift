@@ -43,6 +43,7 @@ package struct CommandOutput: Sendable {
         EngineClient.record?.warn(text)
         error("WARNING: \(text)")
     }
+    package func note(_ text: String) { error("NOTE: \(text)") }
     /// Prints a line unchanged: JSON, or the result of a ``Template``.
     package func data(_ text: String) { write(text + "\n", to: STDOUT_FILENO) }
     package func write(bytes: some Sequence<UInt8>, toError: Bool = false) {

@@ -1,6 +1,7 @@
 import Glibc
 import HostCheck
 import LinuxSystem
+import Operations
 
 extension HostReader {
     /// EX_USAGE of an older swarmd, and EX_TEMPFAIL.

@@ -4,6 +4,7 @@ import Glibc
 import HostCheck
 import LinuxSystem
 import NIOSSL
+import Operations
 import Primitives
 import StackClient
 import SwarmClient

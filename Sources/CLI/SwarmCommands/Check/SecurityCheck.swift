@@ -2,8 +2,10 @@ import Access
 import AccessSchema
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import HostCheck
+import Operations
 import StackClient
 import SwarmClient
 

@@ -1,6 +1,7 @@
 import Access
 import AccessSchema
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import HostCheck

@@ -4,6 +4,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import HostCheck
+import Operations
 import Primitives
 import SwarmClient
 

@@ -1,6 +1,7 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
-import Glibc
+import Operations
 import StackClient
 import SwarmClient
 
@@ -32,7 +33,7 @@ struct RotationOptions: ParsableArguments {
     var isEmpty: Bool { caCert == nil && caKey == nil && certExpiry == nil && !wait.detach }
 }
 
-struct AuthorityShow: EngineCommand {
+struct AuthorityShow: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "show", abstract: "Print the root certificate (PEM); the default of `swarmctl ca`",
         discussion: "EXAMPLE: swarmctl ca show > ca.pem")
@@ -54,7 +55,7 @@ struct AuthorityShow: EngineCommand {
     }
 }
 
-struct AuthorityRotate: EngineCommand {
+struct AuthorityRotate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rotate", abstract: "Replace the root certificate and the certificates of all nodes",
         discussion: """
@@ -123,44 +124,5 @@ struct AuthorityRotation {
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }
-    }
-}
-
-/// The progress of a rotation, computed from one poll.
-struct RotationProgress: Hashable {
-    var total: Int
-    /// Sorted names of the nodes that present a certificate of an earlier root, or have not reported theirs.
-    var waitsFor: [String]
-    var isInProgress: Bool
-    /// Nodes that still trust an earlier root.
-    var trusting: [String]
-
-    init(_ swarm: Docker.Swarm, _ nodes: [Docker.Node]) {
-        total = nodes.count
-        isInProgress = swarm.RootRotationInProgress
-        waitsFor = nodes.filter { !RotationProgress.isCurrent($0, swarm.TLSInfo) }.map(RotationProgress.name).sorted()
-        trusting = nodes.filter { $0.Description?.TLSInfo?.TrustRoot != swarm.TLSInfo.TrustRoot }
-            .map(RotationProgress.name).sorted()
-    }
-
-    var isDone: Bool { !isInProgress && waitsFor.isEmpty && trusting.isEmpty }
-
-    var summary: String {
-        let certificates = "\(total - waitsFor.count)/\(total) nodes have a new certificate"
-        if !waitsFor.isEmpty { return "\(certificates), waiting for \(waitsFor.joined(separator: ", "))" }
-        if isInProgress { return certificates }
-        return "\(total - trusting.count)/\(total) nodes trust only the new root"
-            + (trusting.isEmpty ? "" : ", waiting for \(trusting.joined(separator: ", "))")
-    }
-
-    static func isCurrent(_ node: Docker.Node, _ desired: Docker.TLSInfo) -> Bool {
-        let shown = node.Description?.TLSInfo
-        return shown?.CertIssuerPublicKey == desired.CertIssuerPublicKey
-            && shown?.CertIssuerSubject == desired.CertIssuerSubject
-    }
-
-    private static func name(_ node: Docker.Node) -> String {
-        let name = node.Description?.Hostname ?? ""
-        return name.isEmpty ? node.ID : name
     }
 }

@@ -1,4 +1,6 @@
 import ArgumentParser
+import CommandSupport
+import ContainerCommands
 import Glibc
 import MachineSetup
 import NIOCore

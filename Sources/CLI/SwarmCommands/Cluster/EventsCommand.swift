@@ -1,6 +1,7 @@
 import ArgumentParser
 import AsyncHTTPClient
 import ByteStreams
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
@@ -29,11 +30,13 @@ struct EventsCommand: EngineCommand {
     @Option(help: "Stop at this time: RFC 3339, or 10m for ten minutes ago") var until: String?
     @Option(help: "Output format: json or a Go template") var format: String?
 
+    var commandScope: CommandScope { .both }
+
     func run(_ engine: EngineClient) async throws {
         var query = try EngineClient.filters(parsing: filter)
         let now = Date()
-        if let since { query.append(("since", try ServiceLogs.time(since, now: now))) }
-        if let until { query.append(("until", try ServiceLogs.time(until, now: now))) }
+        if let since { query.append(("since", try TaskLogOptions.time(since, now: now))) }
+        if let until { query.append(("until", try TaskLogOptions.time(until, now: now))) }
         let template = try format.flatMap { $0 == "json" ? nil : try Template($0) }
         var lines = JSONLines()
         let body = try await engine.stream("GET", ["events"], query)

@@ -1,10 +1,12 @@
 import ArgumentParser
 import ClusterModel
-package import DockerSchema
+import CommandSupport
+import DockerSchema
+import Operations
 import StackClient
-package import SwarmClient
+import SwarmClient
 
-struct KitPassword: EngineCommand {
+struct KitPassword: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "password", abstract: "Show the repository's password, for restic alone",
         discussion: """
@@ -18,6 +20,8 @@ struct KitPassword: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Kit to read (default: ask the cluster)", completion: .file()) var file: String?
     @Option(help: "Repository (default: the kit's for data)") var repository: String?
+
+    var commandScope: CommandScope { file == nil ? .cluster : .node }
 
     func run(_ engine: EngineClient) async throws {
         guard let file else {
@@ -106,34 +110,5 @@ struct KitAccessOptions: ParsableArguments {
             if fields.count > 2, !line.hasPrefix("#") { fields[line.hasPrefix("@") ? 1 : 0] = "*" }
             return fields.joined(separator: " ")
         }.joined(separator: "\n")
-    }
-}
-
-extension KitFile {
-    fileprivate func standalone(_ repository: Docker.RepositoryCreate) -> Docker.RepositoryCreate {
-        Logins?[BackupRepository.name(of: repository.Location)] ?? repository
-    }
-
-    /// Warns of root's key in the file, and of all that a new machine needs besides the file.
-    package func warnOfLogins(to output: CommandOutput) {
-        for name in rootLogins {
-            output.warning(
-                "the kit holds the private SSH key with which the manager's root logs in to \(name). To keep that key out "
-                    + "of it, run `swarmctl kit create` with --identity and a key for the backups alone")
-        }
-        for repository in [Repository, StateRepository].compactMap({ $0 }).map(standalone) {
-            let start = "the kit alone does not open \(BackupRepository.name(of: repository.Location)) on a new machine"
-            if StorageBackend(location: repository.Location) == .sftp,
-                [repository.SSHKey, repository.KnownHosts].contains(where: { $0?.isEmpty != false })
-            {
-                output.warning(
-                    "\(start), as it lacks the SSH login: run `swarmctl kit create` again, with --identity and --known-hosts"
-                )
-            } else if let path = repository.Env?["GOOGLE_APPLICATION_CREDENTIALS"] {
-                output.warning("\(start): keep a copy of \(path) with it")
-            } else if repository.MachineRole == true {
-                output.warning("\(start) without the cloud role: `restore --kit` then needs credentials in --env-file")
-            }
-        }
     }
 }

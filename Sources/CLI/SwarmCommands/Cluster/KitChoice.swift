@@ -1,11 +1,12 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
-import FoundationEssentials
+import Operations
 import StackClient
 import SwarmClient
 
-struct KitInclude: EngineCommand {
+struct KitInclude: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "include", abstract: "Back up a bound folder or file, now and from now on",
         discussion: "EXAMPLE: swarmctl kit include /srv/photos")
@@ -34,7 +35,7 @@ struct KitInclude: EngineCommand {
     }
 }
 
-struct KitExclude: EngineCommand {
+struct KitExclude: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "exclude", abstract: "Leave a bound folder, file or volume out of the kit's backups",
         discussion: "EXAMPLE: swarmctl kit exclude /srv/cache")
@@ -53,27 +54,5 @@ struct KitExclude: EngineCommand {
                 Console.line("The kit leaves out \(name)\(own.isEmpty ? ", which no container writes to now" : "")")
             }
         }
-    }
-}
-
-extension KitCoverage {
-    /// A folder's name in backups.
-    static func absolute(_ path: String) -> String {
-        (path.hasPrefix("/") ? path : FileManager.default.currentDirectoryPath + "/" + path).plainPath
-    }
-
-    /// - Returns: the names. An argument that is no volume's name is a path, which may be relative.
-    fileprivate static func choose(_ arguments: [String], _ verb: String, _ engine: EngineClient) async throws
-        -> [String]
-    {
-        let listed = try await engine.get(path, as: Docker.Coverage.self).Items.map(\.Name)
-        let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
-        let names = arguments.map { text -> String in
-            listed.contains(text) || volumes.contains(text) ? text : absolute(text)
-        }
-        for name in names {
-            try await engine.send("POST", path + [verb], [("name", name)])
-        }
-        return names
     }
 }

@@ -1,13 +1,13 @@
 import ArgumentParser
-import AsyncHTTPClient
 import ClusterModel
-package import DockerSchema
+import CommandSupport
+import DockerSchema
 import FoundationEssentials
-import LinuxSystem
 import NIOCore
+import Operations
 import Primitives
 import StackClient
-package import SwarmClient
+import SwarmClient
 
 struct KitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -16,11 +16,9 @@ struct KitCommand: AsyncParsableCommand {
             KitCreate.self, KitCheck.self, KitBackup.self, KitInclude.self, KitExclude.self, KitRestoreCommand.self,
             KitPassword.self, KitDisable.self,
         ])
-
-    static let path = ["swarm", "kit"]
 }
 
-struct KitCreate: EngineCommand {
+struct KitCreate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Write a recovery kit, and begin the backups of state and data",
         discussion: """
@@ -89,43 +87,7 @@ struct KitCreate: EngineCommand {
     }
 }
 
-extension EngineClient {
-    /// The content of a kit's file. The request changes nothing.
-    package func draftKit(_ draft: Docker.KitDraft) async throws -> KitFile {
-        try await post(KitCommand.path + ["draft"], [], draft)
-    }
-
-    /// Creates the kit's repositories, and begins the scheduled backups.
-    package func begin(_ kit: KitFile) async throws {
-        let added: Docker.RepositoryAdded = try await post(KitCommand.path, [], kit)
-        if let hint = added.Hint { output.error("NOTE: " + hint) }
-        let (data, state) = (kit.repository, kit.stateRepository)
-        let sharesKeys = (data.environment, data.sshKey) == (state.environment, state.sshKey)
-        if data.name == state.name || sharesKeys && StorageBackend(location: state.location) != .rest {
-            output.error(
-                "NOTE: workers that reach \(state.name) can delete its backups, unless the storage forbids that. "
-                    + "Only the state has a key that they never "
-                    + "get. --state-to with --state-env-file keeps state, images and shipped files out of their reach")
-        }
-        if [data, state].contains(where: { $0.environment["AWS_SESSION_TOKEN"] != nil }) {
-            output.warning("the backups and the kit end with AWS_SESSION_TOKEN: run this again with a lasting key")
-        }
-    }
-
-    package func endKit() async throws { try await send("DELETE", KitCommand.path) }
-}
-
-extension KitCommand {
-    static func saveState(_ engine: EngineClient) async throws {
-        let answer = try await engine.answer("POST", KitCommand.path + ["state"])
-        let saved = try await BackupAnswer.follow(answer.body, of: "the cluster's state", to: engine.output)
-        engine.output.line(
-            "Saved the cluster's state, with \(Humanize.size(Int64(clamping: saved.Total ?? 0))) of images and shipped "
-                + "files, in \(saved.Repository ?? "")")
-    }
-}
-
-struct KitDisable: EngineCommand {
+struct KitDisable: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "disable", abstract: "End the recovery kit's backups; those that exist stay",
         discussion: "EXAMPLE: swarmctl kit disable")
@@ -136,15 +98,5 @@ struct KitDisable: EngineCommand {
         try await engine.endKit()
         Console.line(
             "The cluster makes no backups for a recovery kit now. A kit's file still restores the earlier ones.")
-    }
-}
-
-extension KitFile {
-    private static let largestBytes = 1 << 20
-
-    init(path: String) throws {
-        do {
-            try self.init(text: String(decoding: try InputFile.bytes(path, limit: Self.largestBytes), as: UTF8.self))
-        } catch { throw CommandFailure("cannot read \(path): \(error)") }
     }
 }

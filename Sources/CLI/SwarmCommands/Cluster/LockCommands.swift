@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import Glibc
 import Primitives
@@ -29,7 +30,7 @@ struct UnlockCommand: EngineCommand {
     }
 }
 
-struct UnlockKeyCommand: EngineCommand {
+struct UnlockKeyCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "unlock-key", abstract: "Show or change the key that unlocks managers after a restart",
         discussion: """
@@ -94,7 +95,7 @@ struct UnlockKeyCommand: EngineCommand {
     }
 }
 
-struct UpdateCommand: EngineCommand {
+struct UpdateCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Change the cluster's settings",
         discussion: """

@@ -1,9 +1,11 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import SwarmClient
 
 /// Short for `node update --availability drain`.
-struct NodeDrain: EngineCommand {
+struct NodeDrain: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "drain", abstract: "Move the tasks of nodes to other nodes, and give them no new ones",
         discussion: """
@@ -26,7 +28,7 @@ struct NodeDrain: EngineCommand {
 }
 
 /// Short for `node update --availability active`.
-struct NodeActivate: EngineCommand {
+struct NodeActivate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "activate", abstract: "Let drained or paused nodes take tasks again",
         discussion: """

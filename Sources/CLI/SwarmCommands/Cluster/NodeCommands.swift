@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import SwarmClient
 
 struct NodeCommand: AsyncParsableCommand {
@@ -13,7 +15,7 @@ struct NodeCommand: AsyncParsableCommand {
         ])
 }
 
-struct NodeList: EngineCommand {
+struct NodeList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List nodes",
         discussion: """
@@ -38,13 +40,14 @@ struct NodeList: EngineCommand {
         let nodes = try await listed
         let swarm = if let info, info.Swarm.Error.isEmpty { info.Swarm } else { try await NodeList.swarm(engine) }
         let isPlain = output.quiet || output.format != nil
-        var rows = nodes.map { NodeList.row($0, own: swarm.NodeID, tls: swarm.Cluster?.TLSInfo, forQuiet: isPlain) }
+        var rows = nodes.map { NodeListing.row($0, own: swarm.NodeID, tls: swarm.Cluster?.TLSInfo, forQuiet: isPlain) }
         var disks = NodeDisks()
         if output.isForTerminal {
             disks = await NodeDisks(of: nodes, engine)
             rows = zip(rows, nodes).map { row, node in
-                NodeList.terminalRow(
-                    row, id: node.ID, trouble: NodeList.trouble(of: node, among: nodes, disk: disks.troubles[node.ID]))
+                NodeListing.terminalRow(
+                    row, id: node.ID,
+                    trouble: NodeListing.trouble(of: node, among: nodes, disk: disks.troubles[node.ID]))
             }
         }
         rows.sort { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
@@ -60,60 +63,9 @@ struct NodeList: EngineCommand {
     private static func swarm(_ engine: EngineClient) async throws -> Docker.SwarmInfo {
         try await engine.get(["info"], as: Docker.Info.self).Swarm
     }
-
-    /// Shortens the ID, and adds the node's trouble to its status.
-    static func terminalRow(_ row: [String: String], id: String, trouble: String?) -> [String: String] {
-        var row = row
-        row["ID"] = row["ID"]?.replacing(id, with: id.shortID(false))
-        if let trouble { row["StatusText", default: ""] += " (\(trouble))" }
-        return row
-    }
-
-    /// `disk 97% full, memory`: the disk's usage if it is high, and the conditions. Peers that are down are no trouble of
-    /// this node.
-    static func trouble(of node: Docker.Node, among nodes: [Docker.Node], disk: String?) -> String? {
-        let conditions = (node.Status.Conditions ?? []).filter { condition in
-            guard let peers = condition.SilentPeers else { return disk == nil || !condition.isOfRoom }
-            return nodes.count { $0.Status.State != "ready" && peers.contains($0.ID) } < peers.count
-        }
-        let words = (disk.map { [$0] } ?? []) + conditions.map(\.Kind)
-        return words.isEmpty ? nil : words.joined(separator: ", ")
-    }
-
-    /// - Parameter tls: the current issuer of node certificates.
-    static func row(
-        _ node: Docker.Node, own: String, tls: Docker.TLSInfo?, forQuiet: Bool
-    ) -> [String: String] {
-        let manager = node.ManagerStatus.map { $0.Leader == true ? "Leader" : $0.Reachability.capitalizedFirst } ?? ""
-        return [
-            "ID": node.ID + (node.ID == own && !forQuiet ? " *" : ""), "Self": String(node.ID == own),
-            "Hostname": node.Description?.Hostname ?? "", "Status": node.Status.State.capitalizedFirst,
-            "Availability": (node.Spec.Availability ?? "").capitalizedFirst, "ManagerStatus": manager,
-            "EngineVersion": node.Description?.Engine.EngineVersion ?? "", "TLSStatus": tlsStatus(node, tls),
-            "StatusText": statusText(node, tls),
-            "Address": node.Status.Addr ?? "", "Role": node.Spec.Role ?? "",
-        ]
-    }
 }
 
-extension NodeList {
-    /// Whether the node's certificate is from the current root, in the wording of Docker's client.
-    private static func tlsStatus(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
-        guard let desired, node.Description?.TLSInfo?.CertIssuerPublicKey != nil else { return "Unknown" }
-        return RotationProgress.isCurrent(node, desired) ? "Ready" : "Needs Rotation"
-    }
-
-    private static func statusText(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
-        let state = node.Status.State.capitalizedFirst
-        if node.Status.cause == .certificateExpired {
-            return "\(state) (certificate expired)"
-        }
-        if node.Status.cause == .sharedIdentity { return "\(state) (a copy was refused)" }
-        return tlsStatus(node, desired) == "Needs Rotation" ? "\(state) (old certificate)" : state
-    }
-}
-
-struct NodeInspect: EngineCommand {
+struct NodeInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Display detailed information on nodes",
         discussion: """
@@ -137,7 +89,7 @@ struct NodeInspect: EngineCommand {
     }
 }
 
-struct NodeUpdate: EngineCommand {
+struct NodeUpdate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Update a node",
         discussion: """
@@ -183,13 +135,15 @@ struct NodeUpdate: EngineCommand {
     }
 }
 
-struct NodePromote: EngineCommand {
+struct NodePromote: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "promote", abstract: "Promote nodes to managers",
         discussion: "EXAMPLE: swarmctl node promote n2 n3")
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of nodes") var nodes: [String]
+
+    var commandScope: CommandScope { .members }
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
@@ -199,13 +153,15 @@ struct NodePromote: EngineCommand {
     }
 }
 
-struct NodeDemote: EngineCommand {
+struct NodeDemote: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "demote", abstract: "Demote managers to workers",
         discussion: "EXAMPLE: swarmctl node demote n2")
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of nodes") var nodes: [String]
+
+    var commandScope: CommandScope { .members }
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
@@ -215,7 +171,7 @@ struct NodeDemote: EngineCommand {
     }
 }
 
-struct NodeRemove: EngineCommand {
+struct NodeRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove nodes that are down from the cluster",
         discussion: "EXAMPLE: swarmctl node rm n4")
@@ -223,6 +179,8 @@ struct NodeRemove: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of nodes") var nodes: [String]
     @Flag(name: .shortAndLong, help: "Remove the node even if it is up") var force = false
+
+    var commandScope: CommandScope { .members }
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
@@ -240,7 +198,7 @@ struct NodeRemove: EngineCommand {
     }
 }
 
-struct NodeTasks: EngineCommand {
+struct NodeTasks: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ps", abstract: "List tasks running on nodes (default: this node)",
         discussion: "EXAMPLE: swarmctl node ps n2")
@@ -262,8 +220,4 @@ struct NodeTasks: EngineCommand {
             ["tasks"], try EngineClient.filters(parsing: filter, adding: names), as: [Docker.Task].self)
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
     }
-}
-
-extension String {
-    package var capitalizedFirst: String { prefix(1).uppercased() + dropFirst() }
 }

@@ -1,27 +1,18 @@
 import ArgumentParser
 import ClusterModel
-package import DockerSchema
+import CommandSupport
+import DockerSchema
+import Operations
 import Primitives
-package import SwarmClient
+import SwarmClient
 
 struct NotifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "notify", abstract: "Send the cluster's problems to a chat, a phone, a mailbox or a webhook",
         subcommands: [NotifyAdd.self, NotifyList.self, NotifyTest.self, NotifyRemove.self])
-
-    /// Keeps a URL that was typed instead of a name out of the request's path, which errors and logs quote.
-    fileprivate static func check(_ names: [String]) throws {
-        if names.contains(where: { $0.isEmpty || $0.contains("/") }) {
-            throw CommandFailure("that is not the name of a receiver: `swarmctl notify ls` lists them")
-        }
-    }
-
-    fileprivate static func receivers(_ engine: EngineClient) async throws -> [Docker.ReceiverStatus] {
-        try await engine.get(["receivers"], as: [Docker.ReceiverStatus].self)
-    }
 }
 
-struct NotifyAdd: EngineCommand {
+struct NotifyAdd: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "add", abstract: "Add a receiver of notifications, or replace one",
         discussion: """
@@ -68,7 +59,7 @@ struct NotifyAdd: EngineCommand {
     }
 }
 
-struct NotifyList: EngineCommand {
+struct NotifyList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List the receivers of notifications",
         discussion: """
@@ -91,7 +82,7 @@ struct NotifyList: EngineCommand {
     }
 }
 
-struct NotifyTest: EngineCommand {
+struct NotifyTest: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "test", abstract: "Send a test message to receivers",
         discussion: """
@@ -104,9 +95,9 @@ struct NotifyTest: EngineCommand {
     @Argument(help: "Names of receivers (default: all)") var names: [String] = []
 
     func run(_ engine: EngineClient) async throws {
-        let names = names.isEmpty ? try await NotifyCommand.receivers(engine).map(\.Name) : names
+        let names = names.isEmpty ? try await Receivers.all(engine).map(\.Name) : names
         if names.isEmpty { throw CommandFailure("the cluster has no receiver: add one with `swarmctl notify add`") }
-        try NotifyCommand.check(names)
+        try Receivers.check(names)
         var refusals: [String] = []
         for name in names {
             do {
@@ -117,7 +108,7 @@ struct NotifyTest: EngineCommand {
     }
 }
 
-struct NotifyRemove: EngineCommand {
+struct NotifyRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove receivers of notifications",
         discussion: "EXAMPLE: swarmctl notify rm ops")
@@ -127,48 +118,5 @@ struct NotifyRemove: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         try await engine.removeReceivers(names)
-    }
-}
-
-extension EngineClient {
-    /// The rows of `notify ls`.
-    package func receiverRows() async throws -> [[String: String]] {
-        let now = LocalTime.now
-        return try await NotifyCommand.receivers(self).map { receiver -> [String: String] in
-            let isUnused = receiver.DeliveredAt == nil && receiver.PingSeconds == nil
-            let status = receiver.Fault.map { "failing: \($0)" } ?? (isUnused ? "nothing sent yet" : "ok")
-            return [
-                "Name": receiver.Name, "Format": receiver.shownFormat, "Pending": String(receiver.Pending),
-                "DeliveredAt": Humanize.ago(receiver.DeliveredAt, now: now), "Status": status,
-            ]
-        }
-    }
-
-    @discardableResult
-    package func addReceiver(_ settings: Docker.ReceiverSettings) async throws -> Docker.ReceiverStatus {
-        let added = try await post(["receivers"], [], settings, as: Docker.ReceiverStatus.self)
-        let choice = settings.Format == nil && added.Format != "mail" ? " (--format chooses another)" : ""
-        let content =
-            settings.Ping == nil ? "messages in the format \(added.Format)\(choice)" : "a \(added.shownFormat)"
-        output.line("\(added.Replaced == true ? "Replaced" : "Added") \(added.Name), which gets \(content).")
-        return added
-    }
-
-    package func testReceiver(_ name: String) async throws {
-        try NotifyCommand.check([name])
-        try await send("POST", ["receivers", name, "check"])
-        output.line("\(name) has accepted the test.")
-    }
-
-    package func removeReceivers(_ names: [String]) async throws {
-        try NotifyCommand.check(names)
-        try await remove("receivers", names)
-    }
-}
-
-extension Docker.ReceiverStatus {
-    fileprivate var shownFormat: String {
-        guard let seconds = PingSeconds else { return Format }
-        return "ping every " + (seconds % 60 == 0 ? "\(seconds / 60)m" : "\(seconds)s")
     }
 }

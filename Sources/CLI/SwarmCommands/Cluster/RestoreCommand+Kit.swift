@@ -2,10 +2,12 @@ import ArgumentParser
 import AsyncHTTPClient
 import ByteStreams
 import ClusterModel
+import CommandSupport
 import Deploying
 import DockerSchema
 import LinuxSystem
 import NIOCore
+import Operations
 import Primitives
 import StackClient
 import SwarmClient

@@ -1,5 +1,7 @@
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import SwarmClient
 

@@ -1,10 +1,12 @@
 import ArgumentParser
-package import DockerSchema
+import CommandSupport
+import DockerSchema
+import Operations
 import Primitives
 import StackClient
-package import SwarmClient
+import SwarmClient
 
-struct StatusCommand: EngineCommand {
+struct StatusCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show what is wrong in the cluster, and what to do",
         discussion: """
@@ -114,8 +116,4 @@ struct StatusCommand: EngineCommand {
         let rest = wanted.count - shown.count
         return rest == 0 ? lines : lines + ["More advice (\(rest)): swarmctl status --all", ""]
     }
-}
-
-extension EngineClient {
-    package func problems() async throws -> Docker.ProblemList { try await get(["swarm", "problems"]) }
 }

@@ -1,8 +1,10 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
 import MachineSetup
+import Operations
 import StackClient
 import SwarmClient
 

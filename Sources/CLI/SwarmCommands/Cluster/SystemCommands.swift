@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import StackClient
 import SwarmClient

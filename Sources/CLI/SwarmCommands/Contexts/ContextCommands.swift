@@ -1,8 +1,10 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
 import LinuxSystem
+import Operations
 import SwarmClient
 
 struct ContextCommand: AsyncParsableCommand {

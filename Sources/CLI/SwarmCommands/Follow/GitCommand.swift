@@ -1,9 +1,9 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
-import FoundationEssentials
-import Glibc
+import Operations
 import Primitives
-package import SourceSchema
+import SourceSchema
 import StackClient
 import SwarmClient
 
@@ -16,7 +16,7 @@ struct GitCommand: AsyncParsableCommand {
         ])
 }
 
-struct GitList: EngineCommand {
+struct GitList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List the stacks that are deployed from git",
         discussion: """
@@ -78,7 +78,7 @@ struct GitList: EngineCommand {
     }
 }
 
-struct GitInspect: EngineCommand {
+struct GitInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Show the source, state and last deployments of stacks",
         discussion: """
@@ -100,7 +100,7 @@ struct GitInspect: EngineCommand {
     }
 }
 
-struct GitKey: EngineCommand {
+struct GitKey: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "key", abstract: "Print the public half of a stack's deploy key",
         discussion: """
@@ -121,7 +121,7 @@ struct GitKey: EngineCommand {
     }
 }
 
-struct GitSync: EngineCommand {
+struct GitSync: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "sync", abstract: "Poll a stack's repository now",
         discussion: """
@@ -146,7 +146,7 @@ struct GitSync: EngineCommand {
     }
 }
 
-struct GitPause: EngineCommand {
+struct GitPause: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause", abstract: "Deploy no further commits of a stack",
         discussion: """
@@ -164,7 +164,7 @@ struct GitPause: EngineCommand {
     }
 }
 
-struct GitResume: EngineCommand {
+struct GitResume: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume", abstract: "Deploy a paused stack's commits again",
         discussion: """
@@ -182,7 +182,7 @@ struct GitResume: EngineCommand {
     }
 }
 
-struct GitUnfollow: EngineCommand {
+struct GitUnfollow: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "unfollow", abstract: "Forget a stack's source",
         discussion: """
@@ -198,9 +198,4 @@ struct GitUnfollow: EngineCommand {
         try await engine.send("DELETE", ["stacks", name, "source"])
         Console.line("Stack \(name) is no longer deployed from git")
     }
-}
-
-extension SourceView {
-    /// The daemon names the state `held` only on request.
-    package static let query = [("held", "1")]
 }

@@ -1,7 +1,8 @@
 import ArgumentParser
+import CommandSupport
 import SwarmClient
 
-struct StackApprove: EngineCommand {
+struct StackApprove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "approve", abstract: "Deploy a commit that is held because it would lose something",
         discussion: """

@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
@@ -11,7 +13,7 @@ struct HTTPCommand: AsyncParsableCommand {
         subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self, HTTPRenew.self, HTTPLogs.self])
 }
 
-struct HTTPList: EngineCommand {
+struct HTTPList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List the hosts that the cluster serves, and their problems",
         discussion: "EXAMPLE: swarmctl http ls")
@@ -45,7 +47,7 @@ struct HTTPList: EngineCommand {
     }
 }
 
-struct HTTPInspect: EngineCommand {
+struct HTTPInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Show the front door's settings, routes and nodes",
         discussion: "EXAMPLE: swarmctl http inspect --format '{{json .Settings}}'")
@@ -60,7 +62,7 @@ struct HTTPInspect: EngineCommand {
     }
 }
 
-struct HTTPRenew: EngineCommand {
+struct HTTPRenew: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "renew", abstract: "Order a host's certificate now, with a new key",
         discussion: "EXAMPLE: swarmctl http renew shop.example.com")
@@ -92,7 +94,7 @@ struct HTTPRenew: EngineCommand {
     }
 }
 
-struct HTTPSet: EngineCommand {
+struct HTTPSet: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "set", abstract: "Change the front door's settings",
         discussion: """

@@ -1,10 +1,11 @@
 import ArgumentParser
 import AsyncHTTPClient
+import CommandSupport
 import DockerSchema
 import NIOCore
 import SwarmClient
 
-struct HTTPLogs: EngineCommand {
+struct HTTPLogs: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "logs", abstract: "Show the requests that an entry node has served, as lines of JSON",
         discussion: """
@@ -21,6 +22,8 @@ struct HTTPLogs: EngineCommand {
     var tail = "all"
     @Option(help: "Show the log of this node instead; only on managers") var node: String?
     @Argument(help: "Show only requests for this host, or for those of a wildcard") var host: String?
+
+    var commandScope: CommandScope { (node ?? "self") == "self" ? .node : .cluster }
 
     func run(_ engine: EngineClient) async throws {
         let query = [("tail", tail), ("follow", follow ? "1" : "0"), ("host", host ?? "")]

@@ -1,3 +1,4 @@
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import LinuxSystem

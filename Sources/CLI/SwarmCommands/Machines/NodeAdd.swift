@@ -1,12 +1,14 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import Glibc
 import MachineSetup
+import Operations
 import StackClient
 import SwarmClient
 
-struct NodeAdd: EngineCommand {
+struct NodeAdd: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "add", abstract: "Install swarmd on machines through SSH, and add them to the cluster",
         discussion: """
@@ -35,6 +37,8 @@ struct NodeAdd: EngineCommand {
     @Option(help: "Availability for tasks: active, pause or drain", completion: .list(["active", "pause", "drain"]))
     var availability = "active"
     @Flag(help: "Continue although a check of a machine, its clock or its ports fails") var force = false
+
+    var commandScope: CommandScope { .members }
 
     func validate() throws { try NodeAdd.check(availability: availability) }
 
@@ -68,7 +72,7 @@ struct NodeAdd: EngineCommand {
             try await setup.install()
             let options = ["--availability=\(availability)"] + labels.map { "--label=\($0)" }
             for index in setup.machines.indices {
-                let token = try await TokenCommand.token(engine, role, validity: nil)
+                let token = try await engine.joinToken(role, validity: nil)
                 try await setup.join(index, as: role, token: token, options: options)
             }
             try await setup.finish {

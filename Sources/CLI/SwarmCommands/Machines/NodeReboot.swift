@@ -1,12 +1,13 @@
 import AccessSchema
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import Glibc
 import MachineSetup
 import StackClient
 import SwarmClient
 
-struct NodeReboot: NodeVisitingCommand {
+struct NodeReboot: ClusterCommand, NodeVisitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "reboot", abstract: "Reboot the machines of nodes through SSH, one at a time",
         discussion: """

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import FoundationEssentials
 import MachineSetup

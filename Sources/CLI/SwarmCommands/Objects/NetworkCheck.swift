@@ -1,7 +1,9 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import Glibc
 import LinuxSystem
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
@@ -26,6 +28,8 @@ struct NetworkCheck: EngineCommand {
     @Flag(help: "Check all nodes of the cluster; only on managers") var all = false
     @Flag(help: "Show the paths to other nodes even if the output is not a terminal") var paths = false
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
+
+    var commandScope: CommandScope { all ? .cluster : .node }
 
     func run(_ engine: EngineClient) async throws {
         let reports =

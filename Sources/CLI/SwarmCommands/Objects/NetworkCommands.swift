@@ -1,5 +1,8 @@
 import ArgumentParser
+import CommandSupport
+import ContainerCommands
 import DockerSchema
+import Operations
 import SwarmClient
 
 struct NetworkCommand: AsyncParsableCommand {
@@ -20,6 +23,8 @@ struct NetworkList: EngineCommand {
     @OptionGroup var output: OutputOptions
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, label, driver, scope, dangling; repeatable")
     var filter: [String] = []
+
+    var commandScope: CommandScope { .both }
 
     func run(_ engine: EngineClient) async throws {
         let networks = try await engine.get(
@@ -78,6 +83,8 @@ struct NetworkCreate: EngineCommand {
     @Option(name: [.customShort("o"), .customLong("opt")], help: "Driver option: KEY=VALUE; repeatable")
     var options: [String] = []
 
+    var commandScope: CommandScope { driver == "overlay" && !configOnly ? .cluster : .node }
+
     func run(_ engine: EngineClient) async throws {
         var request = Docker.NetworkCreate(Name: name)
         // A config-only network is local to this node and has no driver.
@@ -115,6 +122,8 @@ struct NetworkInspect: EngineCommand {
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
     @Flag(name: .shortAndLong, help: "Show the network's services and their tasks on all nodes too") var verbose = false
 
+    var commandScope: CommandScope { .both }
+
     func run(_ engine: EngineClient) async throws {
         try await Inspection.show(
             "networks", networks, verbose ? [("verbose", "true")] : [], format: format, engine)
@@ -131,12 +140,5 @@ struct NetworkRemove: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         try await engine.remove("networks", networks)
-    }
-}
-
-enum LabelText {
-    /// `a=1,b=2`.
-    static func text(_ labels: [String: String]?) -> String {
-        (labels ?? [:]).map { "\($0.key)=\($0.value)" }.sorted().joined(separator: ",")
     }
 }

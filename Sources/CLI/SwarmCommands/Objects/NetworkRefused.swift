@@ -1,10 +1,11 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import LinuxSystem
 import StackClient
 import SwarmClient
 
-struct NetworkRefused: EngineCommand {
+struct NetworkRefused: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "refused", abstract: "List the connections that x-egress and x-allow have refused",
         discussion: """

@@ -1,8 +1,9 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
-import Glibc
+import Operations
 import Primitives
 import SwarmClient
 
@@ -56,7 +57,7 @@ enum Payloads {
 
 }
 
-struct SecretCreate: EngineCommand {
+struct SecretCreate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Create a secret from a file or standard input",
         discussion: """
@@ -80,7 +81,7 @@ struct SecretCreate: EngineCommand {
     }
 }
 
-struct SecretList: EngineCommand {
+struct SecretList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List secrets",
         discussion: "EXAMPLE: swarmctl secret ls")
@@ -95,7 +96,7 @@ struct SecretList: EngineCommand {
     }
 }
 
-struct SecretInspect: EngineCommand {
+struct SecretInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Display detailed information on secrets, without their content",
         discussion: "EXAMPLE: swarmctl secret inspect key")
@@ -113,7 +114,7 @@ struct SecretInspect: EngineCommand {
     }
 }
 
-struct SecretRemove: EngineCommand {
+struct SecretRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove secrets",
         discussion: "EXAMPLE: swarmctl secret rm key")
@@ -124,7 +125,7 @@ struct SecretRemove: EngineCommand {
     func run(_ engine: EngineClient) async throws { try await engine.remove("secrets", secrets) }
 }
 
-struct ConfigCreate: EngineCommand {
+struct ConfigCreate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Create a config from a file or standard input",
         discussion: """
@@ -146,7 +147,7 @@ struct ConfigCreate: EngineCommand {
     }
 }
 
-struct ConfigList: EngineCommand {
+struct ConfigList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List configs",
         discussion: "EXAMPLE: swarmctl config ls")
@@ -161,7 +162,7 @@ struct ConfigList: EngineCommand {
     }
 }
 
-struct ConfigInspect: EngineCommand {
+struct ConfigInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Display detailed information on configs",
         discussion: "EXAMPLE: swarmctl config inspect conf")
@@ -179,7 +180,7 @@ struct ConfigInspect: EngineCommand {
     }
 }
 
-struct ConfigRemove: EngineCommand {
+struct ConfigRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove configs",
         discussion: "EXAMPLE: swarmctl config rm conf")

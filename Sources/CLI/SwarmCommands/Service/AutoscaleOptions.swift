@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import SwarmClient
 
@@ -32,22 +34,6 @@ struct AutoscaleOptions: ParsableArguments {
             (.requests, autoscaleRequests), (.downAfter, autoscaleDownAfter),
         ]
         for (label, value) in given { spec.setLabel(label.name, to: value) }
-    }
-}
-
-extension Docker.ServiceSpec {
-    /// - Parameter value: an option's value: nil keeps the label, and an empty one removes it.
-    mutating func setLabel(_ name: String, to value: String?) {
-        guard let value else { return }
-        var labels = Labels ?? [:]
-        labels[name] = value.isEmpty ? nil : value
-        Labels = labels
-    }
-
-    var isAutoscaled: Bool { Labels?[AutoscaleRule.Label.maximum.name] != nil }
-
-    mutating func stopAutoscaling() {
-        Labels = Labels?.filter { !$0.key.hasPrefix(AutoscaleRule.labelPrefix) }
     }
 }
 

@@ -1,5 +1,7 @@
 import ClusterModel
+import ContainerCommands
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 

@@ -1,10 +1,11 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
 import StackClient
 import SwarmClient
 
-struct ServiceRebalance: EngineCommand {
+struct ServiceRebalance: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance",
         abstract: "Redistribute the tasks of services over the nodes",
@@ -27,7 +28,7 @@ struct ServiceRebalance: EngineCommand {
     }
 }
 
-struct NodeRebalance: EngineCommand {
+struct NodeRebalance: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance",
         abstract: "Move tasks to nodes that have few of them (default: to all such nodes)",

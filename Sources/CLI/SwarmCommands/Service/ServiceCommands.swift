@@ -1,9 +1,10 @@
 import ArgumentParser
-package import DockerSchema
-import Glibc
+import CommandSupport
+import DockerSchema
+import Operations
 import Primitives
-package import StackClient
-package import SwarmClient
+import StackClient
+import SwarmClient
 
 struct ServiceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -15,7 +16,7 @@ struct ServiceCommand: AsyncParsableCommand {
         ])
 }
 
-struct ServiceList: EngineCommand {
+struct ServiceList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List services",
         discussion: "EXAMPLE: swarmctl service ls --filter label=team=shop")
@@ -32,72 +33,7 @@ struct ServiceList: EngineCommand {
     }
 }
 
-/// The table of `service ls` and `stack services`.
-package enum ServiceListing {
-    static func print(_ services: [Docker.Service], _ engine: EngineClient, _ output: OutputOptions) async throws {
-        let sorted = services.sorted { ($0.Spec.Name ?? "", $0.ID) < ($1.Spec.Name ?? "", $1.ID) }
-        var listing = Listing(
-            columns: [
-                ("ID", "ID"), ("NAME", "Name"), ("MODE", "Mode"), ("REPLICAS", "Replicas"), ("IMAGE", "Image"),
-                ("PORTS", "Ports"),
-            ], rows: sorted.map { row($0, output) })
-        if output.isForTerminal {
-            let notes = await ServiceTrouble.notes(on: sorted, engine)
-            for (index, service) in sorted.enumerated() { listing.rows[index]["Note"] = notes[service.ID] }
-            if !notes.isEmpty { listing.columns.append(("NOTE", "Note")) }
-            listing.whole = "Note"
-        }
-        try listing.print(output)
-    }
-
-    package static func row(_ service: Docker.Service, _ output: OutputOptions) -> [String: String] {
-        let image = service.Spec.TaskTemplate?.ContainerSpec?.Image ?? ""
-        let ports = service.Endpoint.Ports ?? []
-        return [
-            "ID": service.ID.shortID(output.isWhole || output.quiet), "Name": service.Spec.Name ?? "",
-            "Mode": mode(of: service), "Replicas": replicas(of: service),
-            "Image": output.isWhole ? image : ImageText.withoutDigest(image),
-            "Ports": PortText.text(ports.filter { $0.PublishMode != "host" }, output),
-        ]
-    }
-}
-
-extension ServiceListing {
-    /// Mode and replicas use the wording of Docker's client.
-    private static func mode(of service: Docker.Service) -> String {
-        switch service.Spec.Mode?.chosen.first {
-        case "Global": "global"
-        case "ReplicatedJob": "replicated job"
-        case "GlobalJob": "global job"
-        default: "replicated"
-        }
-    }
-
-    private static func replicas(of service: Docker.Service) -> String {
-        let status = service.ServiceStatus
-        let (wanted, complete) = (status?.DesiredTasks ?? 0, status?.CompletedTasks ?? 0)
-        let text = "\(status?.RunningTasks ?? 0)/\(wanted)"
-        if let job = service.Spec.Mode?.ReplicatedJob {
-            return text + " (\(complete)/\(job.TotalCompletions ?? 0) completed)"
-        }
-        if service.Spec.Mode?.GlobalJob != nil { return text + " (\(complete)/\(wanted + complete) completed)" }
-        var notes: [String] = []
-        if service.isAsleep || service.isStopped { notes.append(service.isStopped ? "stopped" : "asleep") }
-        if service.isTestingCanary { notes.append("canary") }
-        // The completed count includes earlier tasks, so cap it.
-        let completed = min(complete, wanted - min(wanted, status?.RunningTasks ?? 0))
-        if service.isDoneOnce, completed > 0 { notes.append("\(completed) completed") }
-        if let limit = service.Spec.TaskTemplate?.Placement?.MaxReplicas, limit > 0 {
-            notes.append("max \(limit) per node")
-        }
-        if let scaling = service.AutoscaleStatus {
-            notes.append("autoscaled \(scaling.MinReplicas)-\(scaling.MaxReplicas)")
-        }
-        return notes.isEmpty ? text : text + " (\(notes.joined(separator: ", ")))"
-    }
-}
-
-struct ServiceTasks: EngineCommand {
+struct ServiceTasks: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ps", abstract: "List the tasks of services",
         discussion: """
@@ -145,7 +81,7 @@ struct ServiceTasks: EngineCommand {
     }
 }
 
-struct ServiceInspect: EngineCommand {
+struct ServiceInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Display detailed information on services",
         discussion: """
@@ -167,14 +103,14 @@ struct ServiceInspect: EngineCommand {
         for name in services {
             found.append(
                 try await engine.reading(service: name, for: .inspect) {
-                    try await engine.get(["services", $0], Inspection.asSent, as: JSONValue.self)
+                    try await engine.get(["services", $0], EngineClient.asSent, as: JSONValue.self)
                 })
         }
         try Inspection.print(found, format: format)
     }
 }
 
-struct ServiceRemove: EngineCommand {
+struct ServiceRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove services and their tasks",
         discussion: "EXAMPLE: swarmctl service rm web")
@@ -187,7 +123,7 @@ struct ServiceRemove: EngineCommand {
     }
 }
 
-struct ServiceScale: EngineCommand {
+struct ServiceScale: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "scale", abstract: "Scale replicated services",
         discussion: """
@@ -247,7 +183,7 @@ struct ServiceScale: EngineCommand {
     }
 }
 
-struct ServiceRollback: EngineCommand {
+struct ServiceRollback: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollback", abstract: "Revert changes to a service's configuration",
         discussion: """
@@ -281,34 +217,20 @@ struct ServiceRollback: EngineCommand {
     }
 }
 
-extension EngineClient {
-    /// - Parameter revision: nil for the spec before the last update.
-    @discardableResult
-    package func rollBackService(_ service: Docker.Service, to revision: UInt64? = nil) async throws -> RequestedSpec {
-        let updated = try await post(
-            ["services", service.ID, "update"],
-            [("version", String(service.Version.Index)), ("rollback", revision.map { String($0) } ?? "previous")],
-            service.Spec, as: Docker.Updated.self)
-        for warning in updated.Warnings ?? [] { Console.error("WARNING: \(warning)") }
-        if let note = service.stopNote { Console.warning(note) }
-        // A revision's spec is only known once the service is fetched again.
-        return RequestedSpec(
-            service.PreviousSpec ?? service.Spec, version: revision == nil ? updated.Version : nil)
-    }
-}
-
-extension Docker.ServiceSpec {
-    /// - Throws: ``CommandFailure`` for a global service or job.
-    package func scaled(to count: UInt64, named name: String) throws -> Docker.ServiceSpec {
-        var spec = self
-        if spec.Mode?.ReplicatedJob != nil {
-            spec.Mode?.ReplicatedJob?.TotalCompletions = count
-        } else if spec.Mode?.Replicated != nil {
-            spec.Mode = Docker.ServiceMode(Replicated: Docker.ReplicatedService(Replicas: count))
-        } else {
-            throw CommandFailure("\(name): scale can only be used with replicated or replicated-job mode")
+extension ServiceListing {
+    static func print(_ services: [Docker.Service], _ engine: EngineClient, _ output: OutputOptions) async throws {
+        let sorted = services.sorted { ($0.Spec.Name ?? "", $0.ID) < ($1.Spec.Name ?? "", $1.ID) }
+        var listing = Listing(
+            columns: [
+                ("ID", "ID"), ("NAME", "Name"), ("MODE", "Mode"), ("REPLICAS", "Replicas"), ("IMAGE", "Image"),
+                ("PORTS", "Ports"),
+            ], rows: sorted.map { row($0, output.style) })
+        if output.isForTerminal {
+            let notes = await ServiceTrouble.notes(on: sorted, engine)
+            for (index, service) in sorted.enumerated() { listing.rows[index]["Note"] = notes[service.ID] }
+            if !notes.isEmpty { listing.columns.append(("NOTE", "Note")) }
+            listing.whole = "Note"
         }
-        return spec
+        try listing.print(output)
     }
-
 }

@@ -1,13 +1,15 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import Operations
 import StackClient
 import SwarmClient
 
-struct ServiceCreate: EngineCommand {
+struct ServiceCreate: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Create a service",
         discussion: """
@@ -186,8 +188,4 @@ struct ListOptions: ParsableArguments {
         container.dns.Options = dnsOption.nonEmptyList
         container.dns.Search = dnsSearch.nonEmptyList
     }
-}
-
-extension Array {
-    var nonEmptyList: Self? { isEmpty ? nil : self }
 }

@@ -1,9 +1,11 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 
-struct ServicePromote: EngineCommand {
+struct ServicePromote: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "promote", abstract: "End a canary's test, and update all tasks of the service",
         discussion: """

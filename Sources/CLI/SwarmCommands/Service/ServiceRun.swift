@@ -1,9 +1,12 @@
 import ArgumentParser
+import CommandSupport
+import ContainerCommands
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 
-struct ServiceRun: EngineCommand {
+struct ServiceRun: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "run", abstract: "Run a command in a new container of a service, or a job now",
         usage: "swarmctl service run [OPTIONS] SERVICE [-- COMMAND [ARGUMENT ...]]",

@@ -1,12 +1,13 @@
 package import ArgumentParser
 import ClusterModel
-package import DockerSchema
+package import CommandSupport
+import DockerSchema
 import FoundationEssentials
-import Glibc
+import Operations
 import StackClient
 package import SwarmClient
 
-package struct ServiceUpdate: EngineCommand {
+package struct ServiceUpdate: ClusterCommand, WaitingCommand {
     package static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Update a service",
         discussion: """
@@ -107,14 +108,6 @@ package struct ServiceUpdate: EngineCommand {
         let forced = spec.TaskTemplate?.ForceUpdate ?? 0
         if force { spec.TaskTemplate?.ForceUpdate = forced + 1 }
         return spec
-    }
-}
-
-extension Docker.ServiceSpec {
-    package mutating func setImage(_ image: String) {
-        TaskTemplate?.ContainerSpec?.Image = image
-        // The platforms belong to the previous image.
-        TaskTemplate?.Placement?.Platforms = nil
     }
 }
 

@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import SwarmClient
 
@@ -43,18 +45,5 @@ struct TrafficOptions: ParsableArguments {
     func apply(to spec: inout Docker.ServiceSpec) {
         for (key, value) in canarySettings { spec.setLabel(key.label, to: value) }
         spec.setLabel(Sleep.label, to: sleepAfter)
-    }
-}
-
-extension Docker.Service {
-    /// Nil unless its stack is stopped.
-    var stopNote: String? { isStopped ? Spec.Labels?[ClusterTask.stackLabel].map(Self.note(onStopped:)) : nil }
-
-    /// Explains why a sleeping or stopped service has no running tasks; nil for other services.
-    func sleepNote(now: Timestamp) -> String? {
-        if let stopNote { return stopNote }
-        return AsleepSince.map {
-            "\(Spec.Name ?? ID): fell asleep \(Humanize.ago($0, now: now).lowercasedFirst); the next request wakes it"
-        }
     }
 }

@@ -1,8 +1,10 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
-package import SwarmClient
+import SwarmClient
 
 struct MaintenanceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -10,7 +12,7 @@ struct MaintenanceCommand: AsyncParsableCommand {
         subcommands: [MaintenanceOn.self, MaintenanceOff.self])
 }
 
-struct MaintenanceOn: EngineCommand {
+struct MaintenanceOn: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "on", abstract: "Answer a stack's hosts with a page and the status 503",
         discussion: """
@@ -46,7 +48,7 @@ struct MaintenanceOn: EngineCommand {
     }
 }
 
-struct MaintenanceOff: EngineCommand {
+struct MaintenanceOff: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "off", abstract: "Let visitors reach a stack again",
         discussion: "EXAMPLE: swarmctl stack maintenance off shop")
@@ -59,31 +61,6 @@ struct MaintenanceOff: EngineCommand {
         try await engine.endMaintenance(ofStack: stack)
         try await engine.awaitEntryNodes()
         Console.row(wasOn ? "The maintenance of stack \(stack) has ended." : "Stack \(stack) is not in maintenance.")
-    }
-}
-
-extension EngineClient {
-    /// Waits until visitors get the change, because a script's next step may rely on that.
-    package func awaitEntryNodes() async throws {
-        let deadline = ContinuousClock.now + .seconds(CommandLimits.doorWaitSeconds)
-        while true {
-            let entries = try await doorReport().status.Nodes.filter(\.Entry)
-            let late = entries.filter { $0.Outdated == true }.map(\.Hostname)
-            if late.isEmpty {
-                // A node that is cut off, or whose proxy refuses its configuration, goes on as it was.
-                for node in entries where node.Fault != nil {
-                    output.warning(
-                        "node \(node.Hostname) has a fault, and may answer as before: see `swarmctl http ls`")
-                }
-                return
-            }
-            guard ContinuousClock.now < deadline else {
-                throw CommandFailure(
-                    "the change is stored, but \(late.joined(separator: ", ")) may still answer as before: "
-                        + "see `swarmctl status`", status: .timedOut)
-            }
-            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
-        }
     }
 }
 

@@ -1,9 +1,10 @@
 import ArgumentParser
+import CommandSupport
 import Compose
 import DockerSchema
 import FoundationEssentials
-import Glibc
-package import StackClient
+import Operations
+import StackClient
 import SwarmClient
 
 struct StackCommand: AsyncParsableCommand {
@@ -20,7 +21,7 @@ struct StackCommand: AsyncParsableCommand {
         ])
 }
 
-struct StackDeploy: EngineCommand {
+struct StackDeploy: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "deploy", abstract: "Deploy a new stack or update an existing stack",
         discussion: """
@@ -122,19 +123,6 @@ struct StackDeploy: EngineCommand {
     }
 }
 
-extension StackDeployment {
-    /// - Parameter hint: ends the message after Ctrl-C.
-    package func runInterruptibly(adding hint: String? = nil, _ run: () async -> DeploymentOutcome) async throws {
-        let (notes, recorder) = (notes, recorder)
-        let interruption = await CommandInterruption(
-            farewell: { notes.cancel(await recorder.interrupt()) }, { notes.text + (hint.map { "\n" + $0 } ?? "") })
-        defer { interruption.end() }
-        if let failure = await run().failure { throw failure }
-    }
-}
-
-extension ImageResolution: ExpressibleByArgument {}
-
 struct StackConfig: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config", abstract: "Output the final compose file, after merges and variables",
@@ -181,7 +169,7 @@ struct StackConfig: AsyncParsableCommand {
     }
 }
 
-struct StackList: EngineCommand {
+struct StackList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List stacks",
         discussion: "EXAMPLE: swarmctl stack ls")
@@ -214,7 +202,7 @@ struct StackList: EngineCommand {
     }
 }
 
-struct StackServices: EngineCommand {
+struct StackServices: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "services", abstract: "List the services in a stack",
         discussion: "EXAMPLE: swarmctl stack services shop")
@@ -234,7 +222,7 @@ struct StackServices: EngineCommand {
     }
 }
 
-struct StackTasks: EngineCommand {
+struct StackTasks: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ps", abstract: "List the tasks in a stack",
         discussion: "EXAMPLE: swarmctl stack ps shop")

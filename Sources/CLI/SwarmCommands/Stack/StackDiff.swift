@@ -1,10 +1,11 @@
 import ArgumentParser
+import CommandSupport
 import Compose
 import DockerSchema
 import StackClient
 import SwarmClient
 
-struct StackDiff: EngineCommand {
+struct StackDiff: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "diff", abstract: "Show what a deployment would change",
         discussion: """

@@ -1,13 +1,15 @@
 import AccessSchema
 import ArgumentParser
+import CommandSupport
 import Compose
 import FoundationEssentials
 import Glibc
 import LinuxSystem
-package import StackClient
+import Operations
+import StackClient
 import SwarmClient
 
-struct StackEdit: EngineCommand {
+struct StackEdit: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "edit", abstract: "Edit a stack's compose file, and deploy it",
         discussion: """
@@ -88,24 +90,6 @@ struct StackEdit: EngineCommand {
         // The files of a failed deployment may stay.
         try edit.note(version: stack.project.version)
         try await kept.deployment.runInterruptibly(adding: hint) { await kept.run() }
-    }
-}
-
-/// The user has answered no.
-struct Declined: Error, CustomStringConvertible {
-    var description: String { "nothing was deployed" }
-}
-
-extension KeptDeployment.Review {
-    /// No option answers them.
-    package func askQuestions() throws {
-        guard LocalTerminal.isInput || questions.isEmpty else {
-            let head = "nothing was deployed, because only an answer at a terminal can confirm this:"
-            throw CommandFailure(([head] + questions.map { "! " + $0 }).joined(separator: "\n"))
-        }
-        for question in questions where try !Console.confirms("\(HiddenValues.masked(question)). Go on? [y/N] ") {
-            throw Declined()
-        }
     }
 }
 

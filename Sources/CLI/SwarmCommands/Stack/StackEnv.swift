@@ -1,7 +1,9 @@
 import AccessSchema
 import ArgumentParser
+import CommandSupport
 import Compose
 import DockerSchema
+import Operations
 import SOPS
 import SourceSchema
 import StackClient
@@ -13,7 +15,7 @@ struct StackEnvCommand: AsyncParsableCommand {
         subcommands: [StackEnvSet.self, StackEnvList.self, StackEnvRemove.self])
 }
 
-struct StackEnvSet: EngineCommand {
+struct StackEnvSet: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "set", abstract: "Store variables for a stack's compose files",
         discussion: """
@@ -164,7 +166,7 @@ struct StackEnvSet: EngineCommand {
     }
 }
 
-struct StackEnvList: EngineCommand {
+struct StackEnvList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List the names of a stack's stored variables",
         discussion: "EXAMPLE: swarmctl stack env ls shop", aliases: ["list"])
@@ -184,7 +186,7 @@ struct StackEnvList: EngineCommand {
     }
 }
 
-struct StackEnvRemove: EngineCommand {
+struct StackEnvRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove stored variables of a stack",
         discussion: """

@@ -1,13 +1,14 @@
 import AccessSchema
 import ArgumentParser
+import CommandSupport
 import Compose
-package import DockerSchema
-import Glibc
+import DockerSchema
+import Operations
 import Primitives
-package import StackClient
+import StackClient
 import SwarmClient
 
-struct StackHistory: EngineCommand {
+struct StackHistory: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "history", abstract: "Show the last ten revisions of a stack",
         discussion: """
@@ -71,7 +72,7 @@ struct StackHistory: EngineCommand {
     }
 }
 
-struct ServiceHistory: EngineCommand {
+struct ServiceHistory: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "history", abstract: "Show the last ten revisions of a service",
         discussion: """
@@ -94,7 +95,7 @@ struct ServiceHistory: EngineCommand {
     }
 }
 
-struct StackRollbackCommand: EngineCommand {
+struct StackRollbackCommand: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollback", abstract: "Return a whole stack to an earlier revision",
         discussion: """
@@ -128,11 +129,7 @@ struct StackRollbackCommand: EngineCommand {
     }
 }
 
-/// The table of `stack history` and `service history`.
-package enum RevisionListing {
-    /// Describes a revision that differs only in settings that its reader does not get, such as variables.
-    package static let noVisibleChange = "no visible change"
-
+extension RevisionListing {
     static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
     {
         var table = listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal)
@@ -171,32 +168,5 @@ package enum RevisionListing {
         // Scripts find the other columns where they have always been.
         listing.columns.insert(contentsOf: authors, at: isForTerminal ? 2 : listing.columns.count)
         return listing
-    }
-
-    static func short(_ commit: String) -> String { String(commit.prefix(12)) }
-
-    /// `app_web: image web:1 → web:2, deploy.replicas 2 → 3; app_db added`
-    static func changes(
-        from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String
-    ) -> String { lines(from: old, to: new, network: network, text: \.text).joined(separator: "; ") }
-
-    /// One line for each service that differs.
-    package static func lines(
-        from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String, text: (FieldChange) -> String?
-    ) -> [String] {
-        func byName(_ revision: Docker.Revision) -> [String: Docker.ServiceSpec] {
-            Dictionary(revision.Services.map { ($0.Name ?? "", $0) }) { first, _ in first }
-        }
-        let (before, after) = (byName(old), byName(new))
-        return Set(before.keys).union(after.keys).sorted().compactMap { name -> String? in
-            switch (before[name], after[name]) {
-            case (let old?, let new?):
-                let changes = SpecFields(old, network: network).changes(to: SpecFields(new, network: network))
-                    .compactMap(text)
-                return changes.isEmpty ? nil : "\(name): " + changes.joined(separator: ", ")
-            case (nil, _): return "\(name) added"
-            default: return "\(name) removed"
-            }
-        }
     }
 }

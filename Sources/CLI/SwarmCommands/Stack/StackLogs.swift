@@ -1,7 +1,9 @@
 import ArgumentParser
+import CommandSupport
+import Operations
 import SwarmClient
 
-struct StackLogs: EngineCommand {
+struct StackLogs: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "logs", abstract: "Fetch the logs of all services in a stack",
         discussion: """

@@ -1,11 +1,13 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import SourceSchema
 import StackClient
 import SwarmClient
 
-struct StackOutdated: EngineCommand {
+struct StackOutdated: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "outdated", abstract: "Show the services whose images have newer versions",
         discussion: """

@@ -1,8 +1,9 @@
 import ArgumentParser
+import CommandSupport
 import StackClient
 import SwarmClient
 
-struct StackRemove: EngineCommand {
+struct StackRemove: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove stacks",
         discussion: """

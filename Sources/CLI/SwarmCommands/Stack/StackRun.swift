@@ -1,11 +1,14 @@
 import ArgumentParser
+import CommandSupport
 import Compose
+import ContainerCommands
 import DockerSchema
 import FoundationEssentials
+import Operations
 import StackClient
 import SwarmClient
 
-struct StackRun: ProgramCommand, WaitingCommand {
+struct StackRun: ClusterCommand, ProgramCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "run", abstract: "Run a command in a new container of a compose file's service",
         usage: "swarmctl stack run [OPTIONS] SERVICE [COMMAND [ARGUMENT ...]]",

@@ -1,8 +1,9 @@
 import ArgumentParser
+import CommandSupport
 import StackClient
 import SwarmClient
 
-struct StackStop: WaitingCommand {
+struct StackStop: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop", abstract: "Stop a stack's tasks, and keep its services and volumes",
         discussion: """
@@ -34,7 +35,7 @@ struct StackStop: WaitingCommand {
     }
 }
 
-struct StackStart: WaitingCommand {
+struct StackStart: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "start", abstract: "Start a stack that was stopped",
         discussion: """

@@ -1,3 +1,4 @@
+import CommandSupport
 import SourceSchema
 import StackClient
 import SwarmClient

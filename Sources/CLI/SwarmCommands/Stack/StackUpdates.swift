@@ -1,10 +1,12 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import SourceSchema
 import StackClient
 import SwarmClient
 
-struct StackUpdate: WaitingCommand {
+struct StackUpdate: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Take services of a stack to the newest images of their tags",
         discussion: """

@@ -1,11 +1,12 @@
-package import AccessSchema
+import AccessSchema
 import ArgumentParser
+import CommandSupport
 import FoundationEssentials
-import Glibc
+import Operations
 import StackClient
-package import SwarmClient
+import SwarmClient
 
-struct AuditCommand: EngineCommand {
+struct AuditCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit", abstract: "Show who changed what, entered a container or was refused",
         discussion: """
@@ -33,7 +34,7 @@ struct AuditCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let query: [(String, String?)] = [
-            ("stack", stack), ("user", user), ("since", try since.map { try ServiceLogs.time($0, now: Date()) }),
+            ("stack", stack), ("user", user), ("since", try since.map { try TaskLogOptions.time($0, now: Date()) }),
             ("refused", refused ? "1" : nil), ("tail", tail.map { String(Int(clamping: $0)) }),
         ]
         let log = try await engine.auditLog(query.compactMap { name, value in value.map { (name, $0) } })
@@ -44,28 +45,5 @@ struct AuditCommand: EngineCommand {
                 ("SUBJECT", "Subject"), ("DETAILS", "Summary"),
             ], rows: log.Entries.map(AuditListing.row), whole: "Summary"
         ).print(output)
-    }
-}
-
-package enum AuditListing {
-    package static func row(_ entry: AccessJSON.AuditEntry) -> [String: String] {
-        let parts = [
-            entry.Refusal.isEmpty ? "" : "refused: \(entry.Refusal)", entry.Detail,
-            entry.Commit.isEmpty ? "" : "commit \(RevisionListing.short(entry.Commit))",
-            entry.Repetitions == 0 ? "" : "and \(entry.Repetitions) more",
-        ]
-        return [
-            "ID": entry.ID, "Time": entry.Time, "When": entry.Time.prefix("0000-00-00T00:00:00".count) + "Z",
-            "User": entry.User, "Commit": entry.Commit, "Origin": entry.Origin, "Node": entry.Node,
-            "Action": entry.Action, "Subject": entry.Subject, "Stack": entry.Stack, "Detail": entry.Detail,
-            "Refusal": entry.Refusal, "Repetitions": String(entry.Repetitions),
-            "Summary": parts.filter { !$0.isEmpty }.joined(separator: "; "),
-        ]
-    }
-}
-
-extension EngineClient {
-    package func auditLog(_ query: [(String, String)]) async throws -> AccessJSON.AuditLog {
-        try await get(["audit"], query)
     }
 }

@@ -5,6 +5,7 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import LinuxSystem
+import Operations
 import Primitives
 import StackClient
 import SwarmClient

@@ -1,9 +1,12 @@
 import AccessSchema
 import ArgumentParser
+import CommandSupport
 import Crypto
 import FoundationEssentials
+import GitDeploying
 import Glibc
 import LinuxSystem
+import Operations
 import Primitives
 import StackClient
 import SwarmClient

@@ -1,11 +1,12 @@
-package import AccessSchema
+import AccessSchema
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
-import Glibc
 import LinuxSystem
+import Operations
 import Primitives
-package import SwarmClient
+import SwarmClient
 
 struct UserCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -76,21 +77,6 @@ struct UserCommand: AsyncParsableCommand {
     }
 }
 
-extension EngineClient {
-    /// - Parameter verb: `create` or `update`.
-    package func changeUser(_ name: String, _ change: AccessJSON.UserChange, _ verb: String) async throws
-        -> AccessJSON.UserAnswer
-    {
-        guard !name.contains("/") else { throw CommandFailure("\"\(name)\" is not a name for a user: it has a slash") }
-        return try await post(["users", name, verb], [], change)
-    }
-}
-
-extension AccessJSON.UserChange {
-    /// The validity of invitations and links.
-    package static let usualSeconds: Int64 = 86_400
-}
-
 struct InvitationOptions: ParsableArguments {
     @Flag(help: "Print a link at which the user chooses a password for the dashboard") var browser = false
     @Option(help: ArgumentHelp("Time in which the invitation must be used (default: 24h)", valueName: "duration"))
@@ -122,7 +108,7 @@ struct InvitationOptions: ParsableArguments {
     }
 }
 
-struct UserAdd: EngineCommand {
+struct UserAdd: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "add", abstract: "Add a user, and print an invitation that works once",
         discussion: """
@@ -169,7 +155,7 @@ struct UserAdd: EngineCommand {
     }
 }
 
-struct UserInvite: EngineCommand {
+struct UserInvite: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "invite", abstract: "Print an invitation for another machine of a user, or reset a password",
         discussion: """
@@ -193,7 +179,7 @@ struct UserInvite: EngineCommand {
     }
 }
 
-struct UserUpdate: EngineCommand {
+struct UserUpdate: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Change a user's rights, expiry or keys",
         discussion: """
@@ -238,7 +224,7 @@ struct UserUpdate: EngineCommand {
     }
 }
 
-struct UserList: EngineCommand {
+struct UserList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List users", discussion: "EXAMPLE: swarmctl user ls")
 
@@ -268,7 +254,7 @@ struct UserList: EngineCommand {
     }
 }
 
-struct UserInspect: EngineCommand {
+struct UserInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect", abstract: "Display detailed information on users, with the fingerprints of their keys",
         discussion: "EXAMPLE: swarmctl user inspect ada")
@@ -282,7 +268,7 @@ struct UserInspect: EngineCommand {
     }
 }
 
-struct UserTicket: EngineCommand {
+struct UserTicket: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ticket", abstract: "Print a ticket that logs in to a manager's dashboard once",
         discussion: """
@@ -302,7 +288,7 @@ struct UserTicket: EngineCommand {
     }
 }
 
-struct UserRemove: EngineCommand {
+struct UserRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove users, and end their open connections",
         discussion: """
@@ -319,7 +305,7 @@ struct UserRemove: EngineCommand {
     }
 }
 
-struct WhoAmICommand: EngineCommand {
+struct WhoAmICommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "whoami", abstract: "Print the name and the rights that the daemon gives you",
         discussion: "EXAMPLE: swarmctl --context prod whoami")

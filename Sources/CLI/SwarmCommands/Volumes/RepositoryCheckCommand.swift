@@ -1,11 +1,13 @@
 import ArgumentParser
 import AsyncHTTPClient
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 
-struct RepositoryCheckCommand: EngineCommand {
+struct RepositoryCheckCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "check", abstract: "Read all data of repositories, and report damage",
         discussion: """

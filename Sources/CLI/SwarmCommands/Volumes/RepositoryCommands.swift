@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import Compose
 import DockerSchema
 import LinuxSystem
@@ -13,7 +14,7 @@ struct RepositoryCommand: AsyncParsableCommand {
         subcommands: [RepositoryAdd.self, RepositoryCheckCommand.self, RepositoryList.self, RepositoryRemove.self])
 }
 
-struct RepositoryAdd: EngineCommand {
+struct RepositoryAdd: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "add", abstract: "Open or create a restic repository, and store its credentials",
         discussion: """
@@ -105,7 +106,7 @@ struct RepositoryOptions: ParsableArguments {
     }
 }
 
-struct RepositoryList: EngineCommand {
+struct RepositoryList: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List repositories", discussion: "EXAMPLE: swarmctl volume repository ls")
 
@@ -129,7 +130,7 @@ struct RepositoryList: EngineCommand {
     }
 }
 
-struct RepositoryRemove: EngineCommand {
+struct RepositoryRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Forget a repository and its password; the backups in it stay",
         discussion: "EXAMPLE: swarmctl volume repository rm /mnt/backup")

@@ -1,5 +1,9 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
+import Primitives
+import StackClient
 import SwarmClient
 
 struct VolumeCommand: AsyncParsableCommand {
@@ -27,6 +31,8 @@ struct VolumeList: EngineCommand {
     var filter: [String] = []
     @Flag(help: "List the volumes of all nodes, with their sizes, users, last backups and copies") var cluster = false
     @Flag(help: "List the backups of volumes") var backups = false
+
+    var commandScope: CommandScope { cluster || backups ? .cluster : .node }
 
     func validate() throws {
         if cluster, backups { throw ValidationError("--cluster and --backups are different lists: choose one") }
@@ -127,5 +133,19 @@ struct VolumePrune: EngineCommand {
         for warning in pruned.Warnings ?? [] { Console.error(warning) }
         for name in pruned.VolumesDeleted { Console.line(name) }
         Console.line("Total reclaimed space: \(Humanize.size(pruned.SpaceReclaimed))")
+    }
+}
+
+extension ClusterVolumeListing {
+    static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
+        let list = try await engine.clusterVolumes(
+            output.quiet ? .stored : .size, try EngineClient.filters(parsing: filter) + [("old-copies", "1")])
+        for warning in list.Warnings { Console.error("WARNING: \(warning)") }
+        try Listing(
+            columns: [
+                ("NODE", "Node"), ("NAME", "Name"), ("SIZE", "Size"), ("USED BY", "UsedBy"),
+                ("LAST BACKUP", "LastBackup"), ("COPY", "Copy"), ("PROBLEMS", "Problems"),
+            ], rows: rows(of: list, now: LocalTime.now), key: "Reference", whole: "Problems"
+        ).print(output)
     }
 }

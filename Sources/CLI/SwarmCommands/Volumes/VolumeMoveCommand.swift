@@ -1,10 +1,12 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 import Synchronization
 
-struct VolumeMoveCommand: EngineCommand {
+struct VolumeMoveCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "move", abstract: "Move a volume and its tasks to another node",
         discussion: """

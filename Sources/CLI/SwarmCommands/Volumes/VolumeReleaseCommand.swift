@@ -1,9 +1,10 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
 import StackClient
 import SwarmClient
 
-struct VolumeReleaseCommand: EngineCommand {
+struct VolumeReleaseCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "release", abstract: "Let a waiting task start without its bound folders on a node",
         discussion: """

@@ -1,10 +1,12 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
 import StackClient
 import SwarmClient
 
-struct VolumeUseCommand: EngineCommand {
+struct VolumeUseCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "use", abstract: "Choose the data that a service's task continues with",
         discussion: """

@@ -6,9 +6,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct AuthorityCommandTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -1,9 +1,9 @@
 import Primitives
 import Testing
 
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct BackupMomentTests {
     /// Two hours east of UTC, where it is already 11 March.

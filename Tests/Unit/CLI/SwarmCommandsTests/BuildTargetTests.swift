@@ -1,8 +1,8 @@
 import Testing
 
+@testable import ContainerCommands
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct BuildTargetTests {
     private let mixed = BuildTarget(

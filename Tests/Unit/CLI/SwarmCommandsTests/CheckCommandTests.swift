@@ -5,6 +5,7 @@ import HostCheck
 import Primitives
 import Testing
 
+@testable import CommandSupport
 @testable import SwarmCommands
 
 @Suite struct CheckCommandTests {

@@ -4,9 +4,9 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import GitDeploying
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// A checkout, next to a folder `outside` that the links `out` and `absolute` lead to.
 @Suite final class CheckoutTests {

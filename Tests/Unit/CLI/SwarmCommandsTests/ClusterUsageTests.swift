@@ -1,8 +1,8 @@
 import DockerSchema
 import Testing
 
+@testable import Operations
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct ClusterUsageTests {
     private func nodes(_ states: [(String, String)]) throws -> [Docker.Node] {

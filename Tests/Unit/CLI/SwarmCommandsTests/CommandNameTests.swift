@@ -5,6 +5,8 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import CommandSupport
+@testable import Operations
 @testable import RootCommand
 @testable import StackClient
 @testable import SwarmClient

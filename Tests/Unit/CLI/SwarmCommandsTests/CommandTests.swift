@@ -7,6 +7,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import CommandSupport
 @testable import RootCommand
 @testable import StackClient
 @testable import SwarmClient

@@ -1,6 +1,7 @@
 import DockerSchema
 import Testing
 
+@testable import CommandSupport
 @testable import StackClient
 @testable import SwarmCommands
 

@@ -4,10 +4,11 @@ import Deploying
 import DockerSchema
 import Testing
 
+@testable import CommandSupport
+@testable import ContainerCommands
 @testable import DockerMigration
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// A machine on which Compose runs projects, and that is a manager too.
 private struct ComposeMachine {

@@ -5,7 +5,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct DaemonRestartTests {
     /// Runs swarmctl through a proxy that closes the connection at the first request that contains the trigger. Prints

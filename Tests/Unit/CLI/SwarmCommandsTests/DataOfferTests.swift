@@ -4,9 +4,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// The texts about missing and renamed volumes.
 @Suite struct DataOfferTests {

@@ -7,7 +7,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// `depends_on` at deployment and update.
 @Suite struct DependencyTests {

@@ -5,7 +5,6 @@ import EngineFakes
 import Testing
 
 @testable import StackClient
-@testable import SwarmCommands
 
 /// A deployment names what it takes away or leaves behind.
 @Suite struct DeploymentReviewTests {

@@ -2,8 +2,9 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import CommandSupport
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct DrainNoticeTests {
     private func service(

@@ -3,9 +3,10 @@ import DockerSchema
 import Primitives
 import Testing
 
+@testable import Dashboard
 @testable import Deploying
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct FailedDeploymentTests {
     /// Tasks are created in the order of their IDs. The change has version 10.

@@ -3,8 +3,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite(.timeLimit(.minutes(5))) struct FollowedLogTests {
     private typealias Frame = LogDemultiplexer.Frame

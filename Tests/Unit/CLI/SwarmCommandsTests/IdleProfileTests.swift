@@ -6,7 +6,6 @@ import Primitives
 import Testing
 
 @testable import StackClient
-@testable import SwarmCommands
 
 /// Versions before 0.5.0 stored no AppArmor profile of a service.
 @Suite struct IdleProfileTests {

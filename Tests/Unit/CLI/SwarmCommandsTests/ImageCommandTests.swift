@@ -5,9 +5,9 @@ import ImageContents
 import Primitives
 import Testing
 
+@testable import ContainerCommands
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite(.enabled(if: CommandLineTool.swarmctl.isInstalled, "swarmctl is not built"))
 struct ImageCommandTests {

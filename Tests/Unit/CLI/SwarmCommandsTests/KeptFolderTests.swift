@@ -6,8 +6,8 @@ import Foundation
 import SwarmClient
 import Testing
 
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 /// `stack files --to` writes only below its folder.
 @Suite struct KeptFolderTests {

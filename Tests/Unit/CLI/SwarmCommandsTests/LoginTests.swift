@@ -9,7 +9,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// `swarmctl login`, `logout` and `registry ls`.
 @Suite struct LoginTests {

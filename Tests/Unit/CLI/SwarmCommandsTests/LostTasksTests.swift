@@ -1,7 +1,6 @@
 import Testing
 
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct LostTasksTests {
     @Test func onlyTasksOnNodesThatAreDownAreNamed() {

@@ -4,7 +4,6 @@ import Testing
 @testable import DockerMigration
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct MigrationPlanTests {
     private static func decoded<Value: Decodable>(_ text: String) throws -> Value {

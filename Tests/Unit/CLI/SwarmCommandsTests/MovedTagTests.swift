@@ -5,7 +5,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Tags that point to a different image by the next deployment.
 @Suite struct MovedTagTests {

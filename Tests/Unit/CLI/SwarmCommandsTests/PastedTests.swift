@@ -2,6 +2,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import CommandSupport
 @testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands

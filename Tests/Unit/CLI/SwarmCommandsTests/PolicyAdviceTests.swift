@@ -3,7 +3,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct PolicyAdviceTests {
     @Test func `The advice names an encrypted host name, and says what else to fill in`() {

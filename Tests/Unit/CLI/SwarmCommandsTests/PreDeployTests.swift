@@ -9,7 +9,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// `x-pre-deploy`: jobs that run before services are created or updated.
 @Suite struct PreDeployTests {

@@ -5,7 +5,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// The check before a command changes several services.
 @Suite struct RefusalCheckTests {

@@ -3,7 +3,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct RegistryAccountTests {
     /// - Parameter helper: the script for a program `docker-credential-test`.

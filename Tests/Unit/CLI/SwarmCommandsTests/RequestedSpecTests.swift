@@ -2,7 +2,6 @@ import DockerSchema
 import Testing
 
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct RequestedSpecTests {
     private func service(

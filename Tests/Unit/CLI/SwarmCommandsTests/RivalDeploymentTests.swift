@@ -6,7 +6,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Concurrent deployments of one stack.
 @Suite struct RivalDeploymentTests {

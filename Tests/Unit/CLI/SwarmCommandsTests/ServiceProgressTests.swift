@@ -6,8 +6,8 @@ import SwarmClient
 import Synchronization
 import Testing
 
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct ServiceProgressTests {
     @Test func identicalTaskErrorsAreGrouped() {

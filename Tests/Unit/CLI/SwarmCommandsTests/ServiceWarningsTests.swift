@@ -3,7 +3,6 @@ import DockerSchema
 import Testing
 
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct ServiceWarningsTests {
     @Test func aMissingVirtualIPIsReportedOnceForEachNetwork() {

@@ -2,8 +2,6 @@ import DockerSchema
 import EngineFakes
 import Testing
 
-@testable import SwarmCommands
-
 @Suite struct SettingTests {
     @Test func `Each simple setting of a file is in the diff under its key`() async throws {
         var lines = ContainerSettings.texts.map { ("\($0.key)", "/a") }

@@ -5,7 +5,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Deployments of a stack that has drifted from its files, or that the files do not describe.
 @Suite struct StackDriftTests {

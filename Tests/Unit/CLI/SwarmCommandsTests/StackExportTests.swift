@@ -4,7 +4,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct StackExportTests {
     private static let file = """

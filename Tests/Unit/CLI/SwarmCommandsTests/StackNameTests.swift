@@ -7,7 +7,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Stacks that are deployed without a name on the command line.
 @Suite struct StackNameTests {

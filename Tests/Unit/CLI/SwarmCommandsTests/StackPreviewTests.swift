@@ -8,7 +8,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Deployment previews: `stack diff` and `stack deploy --dry-run`.
 @Suite struct StackPreviewTests {

@@ -7,7 +7,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// History and rollback of stacks and services.
 @Suite struct StackRevisionTests {

@@ -8,7 +8,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Deploys compose files with the real `swarmctl` to the served API.
 @Suite struct StackTests {

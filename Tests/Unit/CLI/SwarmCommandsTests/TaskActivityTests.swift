@@ -3,8 +3,9 @@ import DockerSchema
 import Primitives
 import Testing
 
+@testable import CommandSupport
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct TaskActivityTests {
     private let pull = "pulling web:2 from node n1: 1.5 of 8.0 MB"
@@ -24,10 +25,10 @@ import Testing
         let tasks = [try task(1, "preparing; a note"), try task(2, "started", state: "running"), try task(3, pull)]
         let progress = ServiceProgress(service, tasks: tasks, current: ["t1", "t2", "t3"])
         #expect(progress.activities.map(\.line) == ["web.3: \(pull)"])
-        let rows = TaskListing.rows(of: tasks, nodes: [:], now: .zero, try OutputOptions.with())
+        let rows = TaskListing.rows(of: tasks, nodes: [:], now: .zero, try OutputOptions.with().style)
         #expect(rows.map { $0["Error"] } == ["", "", pull])
         // Programs take any error for a failure.
-        let fields = TaskListing.rows(of: tasks, nodes: [:], now: .zero, try OutputOptions.with(format: "json"))
+        let fields = TaskListing.rows(of: tasks, nodes: [:], now: .zero, try OutputOptions.with(format: "json").style)
         #expect(fields.map { $0["Error"] } == ["", "", ""])
     }
 

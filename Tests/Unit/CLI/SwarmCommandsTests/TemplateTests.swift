@@ -2,8 +2,8 @@ import ArgumentParser
 import DockerSchema
 import Testing
 
+@testable import CommandSupport
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct TemplateTests {
     private let value = JSONValue.object([

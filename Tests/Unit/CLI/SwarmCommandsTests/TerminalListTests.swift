@@ -3,6 +3,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import CommandSupport
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
@@ -66,7 +68,9 @@ import Testing
             ("shutdown", "running", ""), ("running", "running", ""), ("running", "running", ""),
             ("shutdown", "failed", "exit 1"))
         func names(isForTerminal: Bool) throws -> [String] {
-            TaskListing.rows(of: all, nodes: [:], now: .zero, try .with(), isForTerminal: isForTerminal).map { row in
+            TaskListing.rows(
+                of: all, nodes: [:], now: .zero, try OutputOptions.with().style, isForTerminal: isForTerminal
+            ).map { row in
                 let stops = row["CurrentState"]?.hasSuffix("(to stop)") == true
                 return "\(row["ID"] ?? "") \(row["Name"] ?? "")" + (stops ? " stops" : "")
             }
@@ -127,7 +131,7 @@ import Testing
         (disk.used_inodes, disk.total_inodes) = (95, 100)
         #expect(NodeDisks.trouble(of: disk) == "95% of inodes used")
         disk.used_bytes = 900
-        let row = NodeList.terminalRow(
+        let row = NodeListing.terminalRow(
             ["ID": Self.id + " *", "StatusText": "Ready"], id: Self.id, trouble: NodeDisks.trouble(of: disk))
         #expect(row == ["ID": "cpgd0jw4k639 *", "StatusText": "Ready (disk 90% full)"])
     }

@@ -5,9 +5,9 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import CommandSupport
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct TerminalTextTests {
     private static let text = "a\u{1b}[31m\u{7}\u{9b}\u{202e}\r\nb\tü"

@@ -1,7 +1,8 @@
 import DockerSchema
 import Testing
 
-@testable import SwarmCommands
+@testable import CommandSupport
+@testable import Operations
 
 @Suite struct TopViewTests {
     private func nodes(_ names: String...) throws -> [Docker.Node] {

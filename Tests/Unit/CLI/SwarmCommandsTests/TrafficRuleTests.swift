@@ -7,7 +7,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import CommandSupport
 @testable import Deploying
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
@@ -78,7 +80,7 @@ import Testing
         #expect(serving.state.places(of: "web", on: [:]).map { $0[0] } == ["  web.1", "  web.2", "  web.1 (canary)"])
         #expect(serving.state.promotionHint(for: "web")?.contains("`swarmctl service promote web`") == true)
         #expect(DependencyState(.healthy, of: ServiceFacts(manual, tasks: all, current: ["c"])) == .met)
-        let rows = TaskListing.rows(of: all, nodes: [:], now: .zero, try OutputOptions.with())
+        let rows = TaskListing.rows(of: all, nodes: [:], now: .zero, try OutputOptions.with().style)
         #expect(rows.filter { $0["CurrentState"]?.hasSuffix("(canary)") == true }.map { $0["ID"] } == ["c"])
     }
 
@@ -102,7 +104,7 @@ import Testing
         let progress = ServiceProgress(asleep, tasks: [], current: [])
         #expect(progress.verdict == .converged && progress.summary == "asleep" && progress.state.end == "asleep")
         #expect(DependencyState(.healthy, of: ServiceFacts(asleep, tasks: [], current: [])) == .met)
-        #expect(ServiceListing.row(asleep, try OutputOptions.with())["Replicas"] == "0/0 (asleep)")
+        #expect(ServiceListing.row(asleep, try OutputOptions.with().style)["Replicas"] == "0/0 (asleep)")
     }
 
     @Test func optionsSetAndRemoveTheirLabels() throws {

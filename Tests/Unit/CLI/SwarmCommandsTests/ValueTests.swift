@@ -4,6 +4,9 @@ import DockerSchema
 import Primitives
 import Testing
 
+@testable import CommandSupport
+@testable import ContainerCommands
+@testable import Operations
 @testable import SwarmClient
 @testable import SwarmCommands
 
@@ -110,7 +113,8 @@ import Testing
             """
         let task = try DockerJSON.decode(Docker.Task.self, from: json.utf8)
         func ports(_ format: String?) throws -> String? {
-            try TaskListing.rows(of: [task], nodes: [:], now: .zero, OutputOptions.with(format: format)).first?["Ports"]
+            TaskListing.rows(of: [task], nodes: [:], now: .zero, try OutputOptions.with(format: format).style)
+                .first?["Ports"]
         }
         #expect(try ports(nil) == "*:90-91->80-81/tcp")
         #expect(try ports("{{.Ports}}") == "*:90->80/tcp,*:91->81/tcp")

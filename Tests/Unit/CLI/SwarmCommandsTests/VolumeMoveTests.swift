@@ -6,10 +6,10 @@ import EngineFakes
 import Primitives
 import Testing
 
-@testable import Dashboard
+@testable import CommandSupport
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Moves and standby copies in the commands.
 @Suite struct VolumeMoveTests {
@@ -119,7 +119,8 @@ import Testing
         let docker = Docker.Task(task) { _ in nil }
         #expect(docker.Status.Message == "started; continues with the data of \(now.rfc3339)")
         func error(at time: Timestamp, format: String? = nil) throws -> String {
-            TaskListing.rows(of: [docker], nodes: [:], now: time, try .with(format: format))[0]["Error"] ?? ""
+            TaskListing.rows(of: [docker], nodes: [:], now: time, try OutputOptions.with(format: format).style)[0][
+                "Error"] ?? ""
         }
         #expect(try error(at: now).wholeMatch(of: /continues with the data of \d\d:\d\d:20/) != nil)
         #expect(try error(at: now + .seconds(200_000)).wholeMatch(of: /.* of 2026-09-\d\d \d\d:\d\d:20/) != nil)

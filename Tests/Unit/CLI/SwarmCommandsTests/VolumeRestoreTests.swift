@@ -7,7 +7,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// The backup and the node that `volume restore` chooses.
 @Suite struct VolumeRestoreTests {

@@ -5,7 +5,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Commands that name several objects.
 @Suite struct WholeCommandTests {

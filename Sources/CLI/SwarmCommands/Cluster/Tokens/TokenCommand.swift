@@ -1,10 +1,11 @@
 import ArgumentParser
+import CommandSupport
 import DockerSchema
-package import MachineSetup
-package import SwarmClient
+import MachineSetup
+import Operations
+import SwarmClient
 
-struct TokenCommand: EngineCommand {
-
+struct TokenCommand: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "token", abstract: "Print the command that adds a node to the cluster",
         discussion: """
@@ -73,7 +74,7 @@ struct TokenCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         if rotate {
             // A refusal of the expiry must come before the old tokens are lost.
-            if validity != nil { _ = try await TokenCommand.token(engine, role, validity: validity) }
+            if validity != nil { _ = try await engine.joinToken(role, validity: validity) }
             let swarm = try await engine.get(["swarm"], as: Docker.Swarm.self)
             let flag = role == .worker ? "rotateWorkerToken" : "rotateManagerToken"
             try await engine.send(
@@ -81,9 +82,9 @@ struct TokenCommand: EngineCommand {
             if !quiet, format == nil { Console.line("Successfully rotated the \(role.rawValue) token.\n") }
         }
         if let firstBoot = try firstBoot() {
-            Console.data(try firstBoot.userData(token: await TokenCommand.token(engine, role, validity: validity)))
+            Console.data(try firstBoot.userData(token: await engine.joinToken(role, validity: validity)))
         } else if quiet {
-            Console.line(try await TokenCommand.token(engine, role, validity: validity))
+            Console.line(try await engine.joinToken(role, validity: validity))
         } else {
             try await TokenCommand.printJoinLine(engine, role: role, validity: validity)
         }
@@ -94,26 +95,5 @@ struct TokenCommand: EngineCommand {
         let line = try await engine.joinLine(role, validity: validity)
         Console.line("To add a \(role.rawValue) to this swarm, run the following command:\n")
         Console.line("    \(line)\n")
-    }
-
-    static func token(_ engine: EngineClient, _ role: JoinRole, validity: String?) async throws -> String {
-        guard let tokens = try await tokens(engine, validity: validity) else {
-            throw CommandFailure("the daemon did not return the join tokens: run this on a manager")
-        }
-        return role == .worker ? tokens.Worker : tokens.Manager
-    }
-
-    private static func tokens(_ engine: EngineClient, validity: String?) async throws -> Docker.JoinTokens? {
-        guard let validity else { return try await engine.get(["swarm"], as: Docker.Swarm.self).JoinTokens }
-        return try await engine.get(["swarm", "tokens"], [("expires", validity)], as: Docker.JoinTokens.self)
-    }
-}
-
-extension EngineClient {
-    /// The command that a new node runs.
-    package func joinLine(_ role: JoinRole, validity: String?) async throws -> String {
-        let token = try await TokenCommand.token(self, role, validity: validity)
-        // Some shells treat the brackets of an IPv6 address as a glob.
-        return "swarmctl join \(token.contains("[") ? "'\(token)'" : token)"
     }
 }

@@ -1,3 +1,4 @@
+import Operations
 import Primitives
 import SourceSchema
 import StackClient

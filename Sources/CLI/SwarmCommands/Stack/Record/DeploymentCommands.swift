@@ -1,8 +1,10 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import DockerSchema
+import Operations
 import Primitives
-package import SourceSchema
+import SourceSchema
 import StackClient
 import SwarmClient
 
@@ -22,12 +24,7 @@ struct DeploymentChoice: ParsableArguments {
     }
 }
 
-extension [DeploymentView] {
-    /// The deployment that has the turn, else the newest unfinished one, else the newest. The array is not empty.
-    package var present: DeploymentView { first(where: \.hasTurn) ?? first { !$0.isFinished } ?? self[0] }
-}
-
-struct StackStatus: EngineCommand {
+struct StackStatus: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the running or last deployment of a stack",
         discussion: """
@@ -69,7 +66,7 @@ struct StackStatus: EngineCommand {
     }
 }
 
-struct StackWaitCommand: WaitingCommand {
+struct StackWaitCommand: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait", abstract: "Wait for the newest deployment of a stack to end",
         discussion: """
@@ -141,7 +138,7 @@ extension EngineClient {
     }
 }
 
-struct StackCancel: EngineCommand {
+struct StackCancel: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "cancel", abstract: "Stop the running deployment of a stack",
         discussion: """
@@ -169,70 +166,5 @@ struct StackCancel: EngineCommand {
         if let caution = await engine.caution(aboutReturning: stack, to: number) { Console.line(caution + ".") }
         let command = number == 0 ? "rm \(stack)` removes the stack" : "rollback --to \(number) \(stack)` goes back"
         Console.line("Nothing is undone automatically: `swarmctl stack \(command)")
-    }
-}
-
-/// The text of `stack status`. Pure.
-package enum DeploymentText {
-    /// `applying: hook shop_web`, or `failed (timed-out), rolled back`
-    package static func state(of deployment: DeploymentView) -> String {
-        if deployment.isFinished {
-            let rollback =
-                deployment.Restoring.map { ", rolling back: " + $0.joined(separator: ", ") }
-                ?? (deployment.PartialRollback == nil ? ", rolled back" : ", rolled back in part")
-            return deployment.Phase + (deployment.Cause.map { " (\($0))" } ?? "")
-                + (deployment.RolledBack ? rollback : "")
-        }
-        if deployment.isQueued { return "queued" + (deployment.Ahead.map { " behind \($0.ID)" } ?? "") }
-        let phase = deployment.isRollingBack ? "rolling back" : deployment.Phase
-        let step = deployment.Steps.first {
-            $0.State == "\(StoredDeployment.Step.State.running)" && !$0.Subject.isEmpty
-        }
-        return phase + (step.map { ": \($0.Kind) \($0.Subject)" } ?? "")
-            + (deployment.client == .silent ? "; its client is silent" : "")
-    }
-
-    static func table(of deployments: [DeploymentView], now: Timestamp) -> [String] {
-        let rows = deployments.map {
-            [$0.ID, Humanize.ago($0.CreatedAt, now: now), $0.Author, state(of: $0), commit(of: $0) ?? ""]
-        }
-        return TextTable(rows: [["ID", "STARTED", "AUTHOR", "STATE", "COMMIT"]] + rows).lines(width: nil)
-    }
-
-    static func lines(of deployment: DeploymentView, now: Timestamp) -> [String] {
-        var started = Humanize.ago(deployment.CreatedAt, now: now)
-        if let end = deployment.EndedAt.flatMap({ Timestamp(rfc3339: $0) }),
-            let start = Timestamp(rfc3339: deployment.CreatedAt)
-        {
-            started += ", took \(Humanize.seconds(max(.zero, end - start)))"
-        }
-        let facts = [
-            ("Deployment:", deployment.ID), ("State:", state(of: deployment)), ("Author:", deployment.Author),
-            ("Commit:", commit(of: deployment).map { "\($0) (\(deployment.CommitAuthor ?? ""))" }),
-            ("Started:", started),
-        ]
-        func time(_ milliseconds: Int64) -> String { Humanize.seconds(.milliseconds(milliseconds)) }
-        let steps = deployment.Steps.enumerated()
-            .sorted { ($0.element.Began ?? .max, $0.offset) < ($1.element.Began ?? .max, $1.offset) }
-            .map { _, step in
-                let took = step.Ended.map { time($0 - (step.Began ?? $0)) }
-                let title = step.Subject.isEmpty ? step.Kind : "\(step.Kind) \(step.Subject)"
-                return [title, step.State, step.Began.map(time) ?? "", took ?? ""]
-            }
-        var lines = TextTable(rows: facts.compactMap { name, value in value.map { [name, $0] } }).lines(width: nil)
-        if !steps.isEmpty {
-            lines += [""] + TextTable(rows: [["STEP", "STATE", "AT", "TOOK"]] + steps).lines(width: nil)
-        }
-        let sections = [
-            ("Warnings:", deployment.Warnings), ("Log:", deployment.Log), ("Error:", deployment.Message.map { [$0] }),
-        ]
-        for case (let title, let texts?) in sections where !texts.isEmpty {
-            lines += ["", title] + texts.flatMap { $0.split(separator: "\n") }.map { "  " + $0 }
-        }
-        return lines
-    }
-
-    private static func commit(of deployment: DeploymentView) -> String? {
-        deployment.Commit.map { "\(RevisionListing.short($0)) \(deployment.CommitSubject ?? "")" }
     }
 }

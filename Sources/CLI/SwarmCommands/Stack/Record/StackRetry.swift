@@ -1,10 +1,11 @@
 import ArgumentParser
 import ClusterModel
+import CommandSupport
 import SourceSchema
 import StackClient
 import SwarmClient
 
-struct StackRetry: WaitingCommand {
+struct StackRetry: ClusterCommand, WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "retry", abstract: "Run the failed last deployment of a stack again",
         discussion: """

@@ -1,8 +1,9 @@
 import Testing
 
+@testable import CommandSupport
+@testable import ContainerCommands
 @testable import RootCommand
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct OptionSpellingTests {
     @Test(arguments: [

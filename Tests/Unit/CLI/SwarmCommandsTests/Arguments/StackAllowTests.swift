@@ -1,7 +1,6 @@
 import Testing
 
 @testable import RootCommand
-@testable import SwarmCommands
 
 @Suite struct StackAllowTests {
     @Test(arguments: [

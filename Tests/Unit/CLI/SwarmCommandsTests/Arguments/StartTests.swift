@@ -2,7 +2,6 @@ import ArgumentParser
 import Testing
 
 @testable import RootCommand
-@testable import SwarmCommands
 
 /// The shortcuts that `swarmctl` takes before it runs a command.
 @Suite struct StartTests {

@@ -4,9 +4,9 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import CommandSupport
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// The real `swarmctl` against the served API, whose containers run programs of this machine.
 @Suite struct ContainerCommandTests {

@@ -5,9 +5,10 @@ import LinuxSystem
 import NIOCore
 import Testing
 
+@testable import ContainerCommands
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct CopyTests {
     @Test(arguments: [

@@ -4,9 +4,10 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import CommandSupport
+@testable import ContainerCommands
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Conversion of command line options to the engine's request.
 @Suite struct CreateOptionsTests {

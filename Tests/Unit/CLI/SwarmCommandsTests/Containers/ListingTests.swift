@@ -1,8 +1,8 @@
 import DockerSchema
 import Testing
 
+@testable import Operations
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct ContainerListingTests {
     @Test func portsReadAsDockers() throws {

@@ -3,9 +3,10 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import ContainerCommands
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct StreamTests {
     @Test func aPartialDetachSequenceIsBufferedUntilItStopsMatching() throws {

@@ -4,7 +4,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// `swarmctl` on a terminal, started by a shell that uses the terminal again afterwards.
 @Suite struct TerminalTests {

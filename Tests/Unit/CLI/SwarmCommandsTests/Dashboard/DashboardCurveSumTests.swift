@@ -4,7 +4,6 @@ import Testing
 @testable import Dashboard
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct DashboardCurveSumTests {
     /// An hour that ends before the step `end`, with the same value in every step.

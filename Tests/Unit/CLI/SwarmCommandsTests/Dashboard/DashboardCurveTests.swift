@@ -7,7 +7,6 @@ import Testing
 
 @testable import Dashboard
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct DashboardCurveTests {
     @Test func `Each subject is asked for at its nodes, and a node that is down is a gap`() async throws {

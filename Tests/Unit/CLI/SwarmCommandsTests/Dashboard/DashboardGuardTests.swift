@@ -2,7 +2,6 @@ import DashboardPage
 import Testing
 
 @testable import Dashboard
-@testable import SwarmCommands
 
 @Suite struct DashboardGuardTests {
     private static let cookie = "swarm-a=session"

@@ -3,7 +3,9 @@ import DockerSchema
 import SourceSchema
 import Testing
 
+@testable import CommandSupport
 @testable import Dashboard
+@testable import Operations
 @testable import StackClient
 @testable import SwarmCommands
 

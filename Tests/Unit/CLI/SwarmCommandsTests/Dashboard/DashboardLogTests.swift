@@ -10,7 +10,6 @@ import Testing
 @testable import DockerMigration
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite(.timeLimit(.minutes(5))) struct DashboardLogTests {
     private func create(_ name: String, _ options: String..., on engine: FakeEngine) async throws {

@@ -5,9 +5,9 @@ import NIOHTTP1
 import Testing
 
 @testable import Dashboard
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Password login.
 @Suite struct DashboardLoginTests {

@@ -5,10 +5,10 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import CommandSupport
 @testable import Dashboard
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Secrets, configs, networks, volumes and images in the dashboard.
 @Suite struct DashboardObjectTests {

@@ -2,7 +2,6 @@ import DockerSchema
 import Testing
 
 @testable import Dashboard
-@testable import SwarmCommands
 
 /// What the dashboard says of the cost of a service's update.
 @Suite struct DashboardPaceTests {

@@ -9,7 +9,6 @@ import Testing
 @testable import Dashboard
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// Stacks that are edited, previewed and deployed in the dashboard.
 @Suite struct DashboardStackTests {

@@ -10,9 +10,9 @@ import Primitives
 import Testing
 
 @testable import Dashboard
+@testable import Operations
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// The cluster data that the page receives, and the changes that it makes.
 @Suite struct DashboardTests {

@@ -4,8 +4,8 @@ import DockerSchema
 import Dockerfile
 import Testing
 
+@testable import GitDeploying
 @testable import StackClient
-@testable import SwarmCommands
 
 @Suite struct CommitPlanTests {
     private func plan(_ text: String, stack: String = "shop") throws -> StackPlan {

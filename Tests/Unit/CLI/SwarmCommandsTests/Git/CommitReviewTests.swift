@@ -7,8 +7,8 @@ import SourceSchema
 import SwarmClient
 import Testing
 
+@testable import GitDeploying
 @testable import StackClient
-@testable import SwarmCommands
 
 /// The decisions before a commit is deployed: whether it is held, whether it changes anything, and what it keeps.
 @Suite struct CommitReviewTests {

@@ -3,8 +3,8 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import GitDeploying
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct LostImageTests {
     @Test func anImageThatNoManagerHasIsNotReused() async throws {

@@ -1,9 +1,9 @@
 import Primitives
 import Testing
 
+@testable import GitDeploying
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct PushProtocolTests {
     private static let (none, first, second) = (

@@ -3,9 +3,10 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import CommandSupport
+@testable import Operations
 @testable import RootCommand
 @testable import SwarmClient
-@testable import SwarmCommands
 
 @Suite struct ContextManagerTests {
     /// The file as 0.6.0 writes it.
@@ -49,11 +50,25 @@ import Testing
         "network rm back", "network create -d bridge back", "rm web", "ps", "info",
     ])
     func aCommandForANodeStaysThere(line: String) throws {
-        #expect(CommandScope(try Swarmctl.parseAsRoot(line.split(separator: " ").map(String.init))) == .node)
+        #expect(try scope(of: line) == .node)
     }
 
     @Test(arguments: ["node ls", "stack rm shop", "volume ls --cluster", "volume repository ls", "status"])
     func anyManagerServesACommandForTheCluster(line: String) throws {
-        #expect(CommandScope(try Swarmctl.parseAsRoot(line.split(separator: " ").map(String.init))) == .cluster)
+        #expect(try scope(of: line) == .cluster)
+    }
+
+    @Test func argumentsChooseTheScope() throws {
+        #expect(try scope(of: "node rm a") == .members)
+        #expect(try scope(of: "top") == .both)
+        #expect(try scope(of: "exec web ls") == .container(ContainerName("web")))
+        #expect(try scope(of: "cp a web:/b") == .container(ContainerName("web")))
+        #expect(try scope(of: "kit password") == .cluster)
+        #expect(try scope(of: "kit password shop.kit") == .node)
+    }
+
+    private func scope(of line: String) throws -> CommandScope? {
+        let command = try Swarmctl.parseAsRoot(line.split(separator: " ").map(String.init))
+        return (command as? any EngineCommand)?.commandScope
     }
 }

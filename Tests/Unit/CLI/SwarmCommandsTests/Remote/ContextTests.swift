@@ -4,7 +4,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// ``CommandLineTool`` makes the engine's temporary folder the home folder.
 @Suite struct ContextTests {

@@ -4,7 +4,6 @@ import Testing
 
 @testable import StackClient
 @testable import SwarmClient
-@testable import SwarmCommands
 
 /// A folder with a stand-in for `ssh`, which records its arguments and runs the remote command on this machine.
 struct StandInSSH {

@@ -1,0 +1,67 @@
+import Operations
+import SwarmClient
+
+/// One side of `cp`.
+enum CopyEndpoint: Hashable {
+    case container(ContainerName, String)
+    case here(String)
+    /// A tar archive on standard input or output.
+    case stream
+
+    /// Parses `CONTAINER:PATH`, `PATH` or `-`. A local path with a colon must begin with `/` or `.`.
+    init(_ text: String) {
+        guard text != "-" else {
+            self = .stream
+            return
+        }
+        let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        guard parts.count == 2, !parts[0].isEmpty, !parts[0].hasPrefix("/"), !parts[0].hasPrefix(".") else {
+            self = .here(text)
+            return
+        }
+        self = .container(ContainerName(parts[0]), parts[1].isEmpty ? "/" : parts[1])
+    }
+}
+
+/// The target directory and name of a copy, by the rules of `docker cp`.
+struct CopyPlan: Hashable {
+    enum Existing { case nothing, file, folder }
+
+    /// The directory to copy into. It must exist.
+    var folder: String
+    /// The copy's name in ``folder``. If empty, the source's content goes straight into ``folder``.
+    var name: String
+
+    /// - Throws: ``CommandFailure`` if source and destination are incompatible.
+    init(source: String, isFolder: Bool, destination: String, existing: Existing) throws {
+        let wantsContent = isFolder && (source.hasSuffix("/.") || ["/", "."].contains(source))
+        switch existing {
+        case .folder:
+            folder = destination
+            name = wantsContent ? "" : PathText.name(source)
+        case .nothing, .file:
+            guard isFolder || !destination.hasSuffix("/") else {
+                throw CommandFailure(
+                    "the folder \(destination) does not exist: create it first, or omit the final slash")
+            }
+            guard !isFolder || existing == .nothing else {
+                throw CommandFailure("cannot copy a folder to \(destination): it is a file")
+            }
+            folder = PathText.parent(destination)
+            name = PathText.name(destination)
+        }
+    }
+}
+
+enum PathText {
+    private static func parts(_ path: String) -> [Substring] { path.split(separator: "/").filter { $0 != "." } }
+
+    /// The parent directory: `/a` for `/a/b/`, and `.` for a bare name.
+    static func parent(_ path: String) -> String {
+        let parent = parts(path).dropLast().joined(separator: "/")
+        return path.hasPrefix("/") ? "/" + parent : parent.isEmpty ? "." : parent
+    }
+
+    /// The last path component.
+    static func name(_ path: String) -> String { parts(path).last.map(String.init) ?? "" }
+}

@@ -1,0 +1,160 @@
+import AccessSchema
+package import ArgumentParser
+import ClusterModel
+package import CommandSupport
+import Dashboard
+import DockerSchema
+import Glibc
+import LinuxSystem
+import Operations
+import Primitives
+import StackClient
+package import SwarmClient
+
+package struct DashboardEnable: ClusterCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "enable", abstract: "Serve the dashboard for good, and print a link to choose a password",
+        discussion: """
+            With a host name, the front door serves it, and orders its certificate. Otherwise each manager serves it at \
+            a port, with a self-signed certificate. Running the command again replaces these settings. The link is \
+            printed as long as no administrator has a password.
+
+            EXAMPLES
+              swarmctl dashboard enable --host swarm.example.com
+              swarmctl dashboard enable --port 9443 --user ada
+            """)
+
+    @OptionGroup package var connection: ConnectionOptions
+    @Option(help: ArgumentHelp("Host name at the front door; --host NAME means the same", valueName: "name"))
+    var httpHost: String?
+    @Option(help: "Port of the managers, without a host name (default: \(ServedDashboard.usualPort))") var port: UInt16?
+    @Option(help: ArgumentHelp("Administrator who gets the link (default: admin)", valueName: "name")) var user: String?
+    @OptionGroup var tls: DashboardTLSOptions
+
+    package init() {}
+
+    package func validate() throws {
+        if httpHost != nil, port != nil {
+            throw ValidationError("--host and --port cannot be used together: a host name has the front door's ports")
+        }
+    }
+
+    package func run(_ engine: EngineClient) async throws {
+        let host = try httpHost.map { try HostName(option: $0) }
+        var wish = Docker.DashboardSettings(Enabled: true)
+        let own = try tls.read()?.texts
+        let pair = try own ?? DashboardCertificate.selfSigned(host: host?.description)
+        (wish.Host, wish.Port, wish.IsOwnCertificate) = (host?.description, port, own != nil)
+        (wish.Certificate, wish.Key) = (pair.certificate, pair.key)
+        let invitation = try await invitation(engine)
+        var (door, planned) = (FrontDoor(), ServedDashboard())
+        (planned.host, planned.isOwnCertificate) = (wish.Host ?? "", own != nil)
+        door.dashboard = planned
+        if let site = door.dashboardSite { try await engine.announceRoutes(of: [site]) }
+        try await engine.setDashboard(wish)
+        let served = try await awaitStart(engine)
+        if let site = door.dashboardSite { await engine.reportRoutes(of: [site], isQuiet: true) }
+        let routes = try await engine.doorReport().status.Routes
+        if own == nil, !routes.contains(where: { $0.Service == ServedDashboard.name && $0.Certificate.Kind == .acme }) {
+            Console.error(
+                "Browsers warn of its self-signed certificate. Accept it if it has the SHA-256 fingerprint\n"
+                    + (try DashboardCertificate.fingerprint(of: served.Certificate ?? "")))
+        }
+        let address = served.URL ?? ""
+        guard let invitation else {
+            Console.line("The dashboard is at \(address)")
+            return Console.error("For a lost password, run `swarmctl user invite NAME --browser`.")
+        }
+        var change = AccessJSON.UserChange()
+        (change.Admin, change.LinkForSeconds) = (true, AccessJSON.UserChange.usualSeconds)
+        let answer = try await engine.changeUser(invitation.name, change, invitation.verb)
+        let link = AccessJSON.PasswordLink.url(base: address, secret: answer.LinkSecret ?? "")
+        Console.line("The dashboard is at \(address). To choose the password of \(invitation.name), open this link:")
+        Console.line("\n    \(link)\n")
+        Console.error("The link works once, within \(AccessJSON.UserChange.usualSeconds / 3600) hours.")
+    }
+
+    /// The user who gets a link, and whether to `create` or `update` it; nil if an administrator can log in already.
+    private func invitation(_ engine: EngineClient) async throws -> (name: String, verb: String)? {
+        let users = try await engine.get(["users"], as: [AccessJSON.User].self)
+        let name = user ?? "admin"
+        if users.contains(where: { $0.Admin && $0.HasPassword == true && (user == nil || $0.Name == name) }) {
+            return nil
+        }
+        guard let existing = users.first(where: { $0.Name == name }) else { return (name, "create") }
+        guard existing.Admin else {
+            throw CommandFailure(
+                "nothing was changed, because the user \(name) is no administrator: name one with --user")
+        }
+        return (name, "update")
+    }
+
+    private func awaitStart(_ engine: EngineClient) async throws -> Docker.DashboardSettings {
+        let deadline = ContinuousClock.now + .seconds(DashboardLimits.enableSeconds)
+        while true {
+            guard let served = try await engine.doorReport().status.Settings.Dashboard else {
+                throw engine.lacks("the dashboard's settings")
+            }
+            guard let fault = served.Fault else { return served }
+            guard ContinuousClock.now < deadline else {
+                throw CommandFailure(
+                    "the dashboard is enabled, but this manager does not serve it: \(fault). It keeps trying; "
+                        + "run this command again for the link", status: .timedOut)
+            }
+            try await Task.sleep(for: .milliseconds(DashboardLimits.enablePollMilliseconds))
+        }
+    }
+}
+
+struct DashboardDisable: ClusterCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "disable", abstract: "Stop serving the dashboard, and end its logins",
+        discussion: """
+            Users keep their passwords. `swarmctl dashboard` still works.
+
+            EXAMPLE: swarmctl dashboard disable
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+
+    func run(_ engine: EngineClient) async throws {
+        guard let address = try await engine.dashboardURL() else {
+            return Console.error(
+                "The dashboard is not enabled. For its systemd service, use `systemctl disable --now swarm-dashboard`.")
+        }
+        try await engine.setDashboard(Docker.DashboardSettings(Enabled: false))
+        Console.line("The dashboard at \(address) is disabled.")
+    }
+}
+
+/// The process that a manager keeps running. Its standard input holds the ``ServedDashboard``.
+struct DashboardServe: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "serve", abstract: "Serve an enabled dashboard for swarmd", shouldDisplay: false)
+    /// The descriptor that gets a byte once requests are served. The listening sockets follow it.
+    private static let ready: Int32 = 4
+
+    @Argument(help: "Path of the login socket") var logins: String
+    @Argument(help: "Number of listening sockets") var sockets: UInt8
+
+    func run() async throws {
+        let descriptors = (0..<Int32(sockets)).map { Self.ready + 1 + $0 }
+        // The programs that the dashboard runs must not keep its ports.
+        for number in descriptors { _ = fcntl(number, F_SETFD, FD_CLOEXEC) }
+        if let home = getenv("HOME") { _ = chdir(home) }
+        let served = try ServedDashboard(
+            serialized: try InputFile.bytes(orInput: "-", limit: DashboardLimits.certificateBytes))
+        try await DashboardServer(served, loginSocket: logins).run(sockets: descriptors) {
+            _ = write(Self.ready, "\n", 1)
+            close(Self.ready)
+        }
+    }
+}
+
+extension EngineClient {
+    fileprivate func setDashboard(_ wish: Docker.DashboardSettings) async throws {
+        var settings = Docker.HTTPSettings()
+        settings.Dashboard = wish
+        _ = try await send("POST", EngineClient.doorPath, [], settings)
+    }
+}

@@ -1,0 +1,4 @@
+import ArgumentParser
+import SwarmClient
+
+extension JoinRole: ExpressibleByArgument {}

@@ -1,7 +1,0 @@
-import ArgumentParser
-
-/// The role in which a machine joins a cluster.
-package enum JoinRole: String, ExpressibleByArgument, CaseIterable, Sendable {
-    case worker
-    case manager
-}
