@@ -14,7 +14,7 @@ enum DashboardSetup: Hashable {
     case newSSHKey, kit(Kit), joinLine(JoinRole), follow(Source)
     case change(Change)
 
-    /// The requests that answer with their command's output.
+    /// The requests that answer only with messages.
     enum Change: Hashable {
         case backUp(isFirst: Bool), endKit
         case addReceiver(Docker.ReceiverSettings), testReceiver(String), removeReceiver(String)
@@ -95,9 +95,9 @@ enum DashboardSetup: Hashable {
     }
 
     func answer(at seat: DashboardSeat) async throws -> DashboardAnswer {
-        let printed = Mutex<[String]>([])
+        let messages = Mutex<[OutputMessage]>([])
         var engine = seat.engine
-        engine.output = CommandOutput { text in printed.withLock { $0.append(String(text.dropLast())) } }
+        engine.output = CommandOutput.messages { message in messages.withLock { $0.append(message) } }
         var result = DashboardSetupResult()
         switch self {
         case .steps: return try .json(try await engine.firstSteps())
@@ -121,7 +121,7 @@ enum DashboardSetup: Hashable {
             result.publicKey = try await engine.follow(source.settings, asStack: source.exceptions.name).DeployKey
         case .change(let change): try await change.perform(engine)
         }
-        result.lines = printed.withLock { $0 }
+        result.messages = messages.withLock { $0 }
         return try .json(result)
     }
 }
@@ -151,8 +151,7 @@ extension DashboardSetup.Change {
 }
 
 struct DashboardSetupResult: Codable, Hashable {
-    /// The command's output and warnings.
-    var lines: [String] = []
+    var messages: [OutputMessage] = []
     /// A kit's file, a private key, or the command for a new node.
     var text: String?
     /// A line of `authorized_keys`.

@@ -23,7 +23,9 @@ const labelled = (title, input, hint = "") => element("label", {}, title, input,
 const moreFields = (...labels) => element("details", {}, element("summary", {}, "More"), box("fields", ...labels));
 const listedWords = text => text.split(/[\s,]+/).filter(Boolean);
 const optionWords = (option, ...values) => values.filter(Boolean).flatMap(value => [option, value]);
-const printed = ({lines}) => [lines.join("\n"), lines.some(line => line.startsWith("WARNING")) ? "busy" : "good"];
+const messagePrefixes = {result: "", note: "NOTE: ", warning: "WARNING: "};
+const messageLines = messages => messages.map(({kind, text}) => messagePrefixes[kind] + text);
+const printed = ({messages}) => [messageLines(messages).join("\n"), messages.some(({kind}) => kind === "warning") ? "busy" : "good"];
 
 // Text to take elsewhere. Browsers allow the clipboard only with HTTPS and on this machine; one click selects it anyway.
 function copyable(title, text = "") {
@@ -96,8 +98,8 @@ function saveKit({text}) {
   setTimeout(() => URL.revokeObjectURL(href), changeSeconds * 1000);
 }
 
-const kitOutcome = ({lines}) => [[`${kitFileName} is in your downloads. It opens all data and secrets: keep it safe, away from the cluster.`,
-  ...lines.filter(line => !line.startsWith("NOTE"))].join("\n"), "busy"];
+const kitOutcome = ({messages}) => [[`${kitFileName} is in your downloads. It opens all data and secrets: keep it safe, away from the cluster.`,
+  ...messageLines(messages.filter(({kind}) => kind !== "note"))].join("\n"), "busy"];
 
 async function costOfKit() {
   const {rows, warnings} = await read("setup/kit/preview", kitSeconds);
@@ -161,10 +163,10 @@ function backupsPart(closed) {
     put(state, "The first backup is running. It goes on if you leave this page.");
     const answer = await post("setup/kit/first", {}, undefined, backupSeconds).then(found => found.json(), error => say(error.message));
     await refresh();
-    put(state, answer?.lines.join("\n") ?? "");
+    put(state, messageLines(answer?.messages ?? []).join("\n"));
   }
-  const create = button("", () => createKit(repository, ({lines}) => {
-    put(hints, lines.filter(line => line.startsWith("NOTE")).join("\n"));
+  const create = button("", () => createKit(repository, ({messages}) => {
+    put(hints, messageLines(messages.filter(({kind}) => kind === "note")).join("\n"));
     return repository ? refresh() : backUpFirst();
   }));
   const others = [
@@ -295,7 +297,7 @@ const allowStack = (name = "") => act({
   same: values => allowCommand(exceptionsOf(values)), wish: exceptionsOf,
   cost: () => "This holds for the stack's deployers and its repository. If the stack binds folders of the nodes or is privileged, "
     + "what it uses now can amount to root on them.",
-  outcome: answer => answer.lines.length ? printed(answer) : ["Nothing new was allowed.", "good"],
+  outcome: answer => answer.messages.length ? printed(answer) : ["Nothing new was allowed.", "good"],
 });
 
 function showDeployKey(name, key, done) {

@@ -51,6 +51,17 @@ import Testing
         #expect(output.withLock { $0 } == "a\\x1b\nb\nc\\x07\nd\\ne\n")
     }
 
+    @Test func theKindOfAMessageDoesNotDependOnItsText() {
+        let messages = Mutex<[OutputMessage]>([])
+        let output = CommandOutput.messages { message in messages.withLock { $0.append(message) } }
+        output.line("WARNING has accepted the test.")
+        output.note("a\u{1b}\nb")
+        output.warning("c")
+        let received: [OutputMessage] = messages.withLock { $0 }
+        #expect(received.map(\.kind) == [.result, .note, .warning])
+        #expect(received.map(\.text) == ["WARNING has accepted the test.", "a\\x1b\nb", "c"])
+    }
+
     @Test func colorsOfQuotedOutputAreDropped() {
         #expect(TerminalText.withoutColors("\u{1b}[1;31mred\u{1b}[0m") == "red")
     }
