@@ -2,7 +2,7 @@ public import ClusterModel
 
 /// Container settings whose value is the same in the model, in a service's spec and in a plain container's definition.
 /// Each row has the key in compose files, which `stack diff` also prints, and the value's location in each of these
-/// formats. The command-line options are in `SwarmCommands/Flags`.
+/// formats. The command-line options are in `CommandSupport/Flags`.
 public enum ContainerSettings {
     public static let texts: [ContainerSetting<String>] = [
         .init("hostname", \.hostname, service: \.Hostname, plain: .config(\.Hostname)),
