@@ -96,7 +96,10 @@ let subjects: KeyValuePairs<String, [String]> = [
         "WorkerNode", "NodeProbes",
     ],
     "Watching": ["Following", "Updating", "Problems"],
-    "API": ["EngineAPI", "BuildKitAPI"],
+    "API": [
+        "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI", "MonitorAPI", "UserAPI", "ClusterAPI",
+        "EngineAPI", "BuildKitAPI",
+    ],
     "Daemon": ["ManagerNode", "LocalContainers", "LogReading", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
@@ -383,40 +386,92 @@ let drivers: [Target] = [
             "Following", "Updating", "Recovering", "Deploying", nioSSL, logging,
         ], for: .size),
     module(
+        "EnginePorts",
+        [
+            "Primitives", "Dockerfile", "ClusterModel", "ClusterState", "Access", "Recovering", "DockerSchema",
+            "Updating", "LinuxSystem", "Telemetry", "Problems", crypto, nioCore,
+        ], for: .none),
+    module(
+        "EngineCore",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "DockerSchema", "SourceSchema",
+            "LinuxSystem", "Problems", "EnginePorts", crypto, httpTypes, hummingbird, nioCore, nioHTTP1,
+        ]),
+    module(
+        "ImageAPI",
+        [
+            "Primitives", "Dockerfile", "ClusterModel", "ClusterState", "Access", "Orchestration", "DockerSchema",
+            "LinuxSystem", "Problems", "EnginePorts", "EngineCore", crypto, httpTypes, hummingbird, nioCore,
+        ], for: .none),
+    module(
+        "ContainerAPI",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "DockerSchema", "LinuxSystem", "EnginePorts",
+            "EngineCore", crypto, httpTypes, hummingbird, nioCore, nioPosix,
+        ]),
+    module(
+        "NodeAPI",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "DockerSchema", "LinuxSystem",
+            "Problems", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", crypto, httpTypes, hummingbird,
+        ], for: .none),
+    module(
+        "MonitorAPI",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "Recovering", "DockerSchema",
+            "LinuxSystem", "Telemetry", "Problems", "EnginePorts", "EngineCore", "ContainerAPI", httpTypes, hummingbird,
+            nioCore,
+        ]),
+    module(
+        "UserAPI",
+        [
+            "Primitives", "ClusterModel", "CSodium", "Sealing", "ClusterState", "Access", "Orchestration",
+            "DockerSchema", "LinuxSystem", "AccessSchema", "EnginePorts", "EngineCore", asn1, crypto, httpTypes,
+            hummingbird, nioCore, nioSSL, x509,
+        ], for: .none),
+    module(
+        "ClusterAPI",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "Recovering", "DockerSchema",
+            "SourceSchema", "Updating", "LinuxSystem", "AccessSchema", "Following", "Age", "SSHKeys", "Problems",
+            "EnginePorts", "EngineCore", "ImageAPI", crypto, httpTypes, hummingbird, nioCore, nioSSL,
+        ], for: .none),
+    module(
         "EngineAPI",
         [
-            "Following", "Updating", "Problems", "Recovering",
-            "Age", "Sealing", "CSodium", "SSHKeys",
-            "Access", "AccessSchema", "SourceSchema",
-            "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
-            "DockerSchema", crypto, hummingbird, nioTLS, x509, asn1, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
-            logging,
+            "Primitives", "ClusterModel", "ClusterState", "Access", "DockerSchema", "LinuxSystem", "Telemetry",
+            "AccessSchema", "Problems", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI",
+            "MonitorAPI", "UserAPI", "ClusterAPI", httpTypes, hummingbird, logging, nioCore, nioHTTP1, nioPosix, nioSSL,
+            nioTLS,
         ]),
     module(
         "BuildKitAPI",
         [
             "Access",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore",
-            "EngineAPI", protobuf, grpc, grpcProtobuf, grpcTransport, nioCore, nioPosix,
+            "EnginePorts", "EngineCore", "ImageAPI", "EngineAPI", protobuf, grpc, grpcProtobuf,
+            grpcTransport, nioCore, nioPosix,
         ], for: .size),
     tests(
         "BuildKitAPI",
         [
             "Access",
-            "Primitives", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore", "EngineAPI",
-            "TestSupport", protobuf, nioCore,
+            "Primitives", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore", "EnginePorts",
+            "ImageAPI", "TestSupport", protobuf, nioCore,
         ]),
     .target(
         name: "EngineFakes",
         dependencies: [
-            "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EngineAPI",
-            "Orchestration", "Problems", "Recovering", crypto, nioCore, logging,
+            "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EnginePorts",
+            "EngineCore", "ImageAPI", "ContainerAPI", "MonitorAPI", "EngineAPI", "Orchestration", "Problems",
+            "Recovering", crypto, nioCore, logging,
         ],
         path: "Tests/Unit/API/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
     tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
     tests(
         "EngineAPI",
         [
+            "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI", "MonitorAPI", "UserAPI", "ClusterAPI",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
             "LinuxSystem", "Problems", "Recovering", asyncHTTPClient, logging,
@@ -584,20 +639,23 @@ let shells: [Target] = [
             "Operations", "GitDeploying", "CommandSupport", "ContainerCommands", "AppCommands", "DashboardCommands",
             "Access", "StackClient", "AccessSchema", "SourceSchema", "TestSupport",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
-            "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,
+            "DashboardPage", "ByteStreams", "EnginePorts", "EngineCore", "ContainerAPI", "EngineFakes", "Deploying",
+            argumentParser, nioHTTP1,
         ]),
     module(
         "LocalContainers",
         [
             "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "LaunchProtocol", "ContainerRuntime",
-            "DockerSchema", "ImageStore", "NodeNetwork", "VolumeStore", "WorkerNode", "EngineAPI", "TaskLogs",
+            "DockerSchema", "ImageStore", "NodeNetwork", "VolumeStore", "WorkerNode", "EnginePorts", "EngineCore",
+            "ContainerAPI", "TaskLogs",
             "NodeProbes", "ContainerFiles", "Dockerfile", "ImageBuild", logging, nioPosix,
         ], for: .size),
     module(
         "LogReading",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "ContainerRuntime",
-            "ClusterWire", "DockerSchema", "DoorProxy", "EngineAPI", "ManagerNode", "TaskLogs", "WorkerNode", grpc,
+            "ClusterWire", "DockerSchema", "DoorProxy", "EnginePorts", "EngineCore", "ManagerNode", "TaskLogs",
+            "WorkerNode", grpc,
         ], for: .size),
     module(
         "NodeDaemon",
@@ -606,8 +664,9 @@ let shells: [Target] = [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
-            "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
-            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
+            "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EnginePorts",
+            "EngineCore", "ImageAPI", "ContainerAPI", "MonitorAPI", "ClusterAPI", "EngineAPI", "BuildKitAPI",
+            "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
             nioPosix, x509, "ProcessKeeping", "ConnectionFaults", "VolumeStore", "LocalContainers", "LogReading",
             "TaskLogs", "NodeProbes",
         ], for: .none),
@@ -617,7 +676,8 @@ let shells: [Target] = [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "LaunchProtocol",
             "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterWire", "OverlayProtocol", "DockerSchema",
-            "EngineAPI", "AgentCore", "WorkerNode", "LocalContainers", "LogReading", "NodeProbes", logging, x509,
+            "EnginePorts", "EngineCore", "ContainerAPI", "AgentCore", "WorkerNode", "LocalContainers", "LogReading",
+            "NodeProbes", logging, x509,
         ]),
     program(
         "swarmd",

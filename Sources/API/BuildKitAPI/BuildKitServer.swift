@@ -1,8 +1,9 @@
 import DockerSchema
 import Dockerfile
-public import EngineAPI
+public import EnginePorts
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix
+public import ImageAPI
 import ImageStore
 public import LinuxSystem
 import Primitives

@@ -1,7 +1,9 @@
 import Access
 import ClusterModel
 import Dockerfile
-public import EngineAPI
+import EngineCore
+import EnginePorts
+public import ImageAPI
 import LinuxSystem
 import Primitives
 import Synchronization
@@ -14,9 +16,9 @@ final class DeployerBuilders: Sendable {
 
     /// The API of the deployer's newest connection, whose origin refusals are recorded with.
     private final class Newest: Sendable {
-        let stored: Mutex<EngineAPI>
-        init(_ api: EngineAPI) { stored = Mutex(api) }
-        var api: EngineAPI { stored.withLock { $0 } }
+        let stored: Mutex<ImageAPI>
+        init(_ api: ImageAPI) { stored = Mutex(api) }
+        var api: ImageAPI { stored.withLock { $0 } }
     }
 
     private struct Builds: BuildPort {
@@ -47,7 +49,7 @@ final class DeployerBuilders: Sendable {
     /// Ordered by last use.
     private let builders = Mutex<[Builder]>([])
 
-    func server(for api: EngineAPI, beside main: BuildKitServer) -> BuildKitServer {
+    func server(for api: ImageAPI, beside main: BuildKitServer) -> BuildKitServer {
         let (name, rights) = (api.caller.author.name, api.caller.rights)
         return builders.withLock { builders in
             if let index = builders.firstIndex(where: { $0.name == name && $0.rights == rights }) {
@@ -80,7 +82,7 @@ final class DeployerBuilders: Sendable {
 }
 
 extension BuildKitServer {
-    public func serving(_ api: EngineAPI) async throws -> any BuildKitPort {
+    public func serving(_ api: ImageAPI) async throws -> any BuildKitPort {
         let server = deployers.server(for: api, beside: self)
         do {
             try await server.listening.value(

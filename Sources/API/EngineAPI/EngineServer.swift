@@ -1,9 +1,12 @@
 import Access
 import ClusterModel
 import DockerSchema
+import EngineCore
+import EnginePorts
 import Glibc
 import HTTPTypes
 import HummingbirdCore
+import ImageAPI
 public import LinuxSystem
 public import Logging
 import NIOCore
@@ -11,6 +14,7 @@ import NIOHTTP1
 import NIOSSL
 import Primitives
 import Synchronization
+import UserAPI
 
 /// Serves ``EngineAPI`` on a unix socket, and optionally over TLS.
 public struct EngineServer: Sendable {
@@ -201,7 +205,7 @@ extension EngineAPI {
         }
         try checkFilters(of: exchange.query)
         guard case .subject(let subject) = checked else { throw Failure.unknownRoute }
-        await record(AuditedCall(exchange.request.method, exchange.target))
-        return try await subject.answer(exchange, by: serving(exchange.request))
+        await record(AuditedCall(exchange.request.method, exchange.target), among: containers)
+        return try await subject.answer(exchange, through: serving(exchange.request))
     }
 }

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
-import EngineAPI
+import EngineCore
+import EnginePorts
 import Primitives
 
 /// Tracks whose logs to read in follow mode: the requested tasks, and their replacements in the scope.

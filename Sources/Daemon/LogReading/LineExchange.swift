@@ -1,4 +1,4 @@
-import EngineAPI
+import EnginePorts
 import Primitives
 import Synchronization
 

@@ -1,6 +1,6 @@
 import ClusterModel
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import Primitives
 
 /// Joins the pieces of the long lines of a node's tasks. A line has the time of its last piece. Pure.

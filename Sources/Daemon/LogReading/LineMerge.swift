@@ -1,4 +1,4 @@
-import EngineAPI
+import EnginePorts
 import Primitives
 
 /// Merges the log lines of several nodes: past lines in time order, then live lines as they arrive.

@@ -1,7 +1,7 @@
 import ClusterMessages
 import ClusterModel
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import Primitives
 
 /// Turns a node's answer to a ``LogsRequest`` into lines. It repeats the node's search, which bounds the matches that the

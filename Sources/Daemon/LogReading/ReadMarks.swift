@@ -1,5 +1,5 @@
 import ClusterModel
-import EngineAPI
+import EnginePorts
 import Primitives
 
 /// Records how far each task's log was read, so that a broken stream continues there. Times within a log strictly

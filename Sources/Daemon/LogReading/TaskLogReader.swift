@@ -3,7 +3,7 @@ package import ClusterModel
 import ClusterState
 package import ClusterWire
 import DockerSchema
-package import EngineAPI
+package import EnginePorts
 import GRPCCore
 import LinuxSystem
 package import ManagerNode

@@ -1,6 +1,9 @@
+import ClusterAPI
 import ClusterModel
 import ClusterState
 import EngineAPI
+import EngineCore
+import EnginePorts
 import LinuxSystem
 import ManagerNode
 import Problems
@@ -15,7 +18,7 @@ extension Daemon {
         let work = SourceWork(api: api, settings: settings, log: log)
         await work.clear()
         let suspension = SuspensionNotifier(
-            courier: api.courier, log: log,
+            courier: api.clusterAPI.courier, log: log,
             lastTables: { [self] in runtime?.keeper.lastTables.flatMap { $0.cluster?.isDrill == true ? nil : $0 } },
             hasLeader: { [self] in runtime?.keeper.contact.warning(now: Clock.now) == nil },
             membership: {
@@ -31,7 +34,7 @@ extension Daemon {
         for await _ in roleChecks.stream {
             while !Task.isCancelled, let current = runtime, let manager = current.manager {
                 let keeper = SourceKeeper(manager: manager, node: current.id, work: work)
-                let notifier = Notifier(courier: api.courier, log: log) {
+                let notifier = Notifier(courier: api.clusterAPI.courier, log: log) {
                     manager.isLeader && manager.roster.cluster?.isDrill != true
                 }
                 let history = HistoryRecorder(

@@ -3,7 +3,8 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import DurableLog
-import EngineAPI
+import EngineCore
+import EnginePorts
 import LocalContainers
 import Logging
 import ManagerNode

@@ -2,7 +2,8 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import DurableLog
-import EngineAPI
+import EngineCore
+import EnginePorts
 import LinuxSystem
 import Logging
 import ManagerNode

@@ -3,13 +3,17 @@ import BuildKitAPI
 import ClusterModel
 import ClusterState
 import ClusterWire
+import ContainerAPI
 import EngineAPI
+import EngineCore
 import FoundationEssentials
 import Glibc
+import ImageAPI
 import LinuxSystem
 import LocalContainers
 public import Logging
 import ManagerNode
+import MonitorAPI
 import NodeNetwork
 import Orchestration
 import Primitives
@@ -143,7 +147,7 @@ public actor Daemon {
                 group.addTask { [self] in try await dashboard.run { self.runtime } }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await forViewers.run() }
-                if let buildKit = api.buildKit { group.addTask { try await buildKit.run() } }
+                if let buildKit = api.imageAPI.buildKit { group.addTask { try await buildKit.run() } }
                 group.addTask { [self] in await followAddress() }
                 group.addTask { await api.nodeEvents.run() }
                 group.addTask { try await curves.run() }

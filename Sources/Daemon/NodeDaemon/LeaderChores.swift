@@ -1,7 +1,9 @@
 import Access
+import ClusterAPI
 import ClusterModel
 import ClusterState
 import EngineAPI
+import EngineCore
 import LinuxSystem
 import Logging
 import ManagerNode

@@ -1,5 +1,5 @@
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import ImageStore
 import Primitives
 

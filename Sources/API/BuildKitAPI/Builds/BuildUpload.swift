@@ -1,7 +1,7 @@
 import Archives
 import DockerSchema
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import LinuxSystem
 import NIOCore
 import Primitives

@@ -1,5 +1,6 @@
 import Dockerfile
-import EngineAPI
+import EnginePorts
+import ImageAPI
 import LinuxSystem
 import Primitives
 import Synchronization

@@ -1,6 +1,6 @@
 import DockerSchema
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import GRPCCore
 import LinuxSystem
 import Primitives

@@ -1,5 +1,5 @@
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import Primitives
 
 /// A filter of `du` and `prune` as BuildKit's clients write it: `type==exec.cachemount,id~=5a,inuse`. All of its conditions must hold.

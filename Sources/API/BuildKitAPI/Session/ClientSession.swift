@@ -1,7 +1,8 @@
 import Archives
 import ClusterModel
 import Dockerfile
-import EngineAPI
+import EngineCore
+import EnginePorts
 import FoundationEssentials
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix

@@ -1,4 +1,4 @@
-import EngineAPI
+import EnginePorts
 import GRPCCore
 import NIOCore
 import Primitives

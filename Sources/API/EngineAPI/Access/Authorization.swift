@@ -1,20 +1,13 @@
 import Access
-public import ClusterModel
+import ClusterModel
 import ClusterState
+import ContainerAPI
 import DockerSchema
+import EngineCore
+import EnginePorts
 import HTTPTypes
+import ImageAPI
 import Primitives
-
-/// The facts about a task's container that rights depend on.
-public struct ContainerStanding: Hashable, Sendable {
-    let task: ClusterTask?
-
-    /// - Parameter task: nil for a plain container.
-    public init(_ task: ClusterTask?) { self.task = task }
-
-    /// Nil for a plain container, and for a task outside of stacks.
-    var stack: String? { task.flatMap { $0.stack.isEmpty ? nil : $0.stack } }
-}
 
 /// Applies the table of routes and roles. Every way into the API comes through here.
 extension EngineAPI {
@@ -37,7 +30,9 @@ extension EngineAPI {
         let path = try RequestTarget(uri).path
         let what = Self.text(method, path)
         _ = try await authorize(try Route(method: method, path: path).access, what, remote: place.standing)
-        if let body { try check(try DockerJSON.decode(Docker.ExecCreate.self, from: body), in: place.standing.stack) }
+        if let body {
+            try containerAPI.check(try DockerJSON.decode(Docker.ExecCreate.self, from: body), in: place.standing.stack)
+        }
     }
 
     /// Refuses a filter by the value of a hidden label, which would confirm guesses.
@@ -48,10 +43,6 @@ extension EngineAPI {
             guard parts.count == 2, HiddenLabels.isHidden(parts[0], parts[1]) else { continue }
             try requireAdministrator("a filter by the value of the label \(parts[0])")
         }
-    }
-
-    func check(_ exec: Docker.ExecCreate, in stack: String?) throws(Failure) {
-        if exec.Privileged == true { try requireAdministrator("a privileged exec", stack: stack) }
     }
 
     static func text(_ method: HTTPRequest.Method, _ path: [String]) -> String {
@@ -107,10 +98,10 @@ extension EngineAPI {
             if exec?.request.isPrivileged == true { try requireAdministrator("a privileged exec") }
         case .images(let names):
             try requireDeployer(what())
-            for name in names { try await self.require(image: name, what()) }
+            for name in names { try await imageAPI.require(image: name, what()) }
         case .imageName(let name):
             try requireDeployer(what())
-            if try await !isOwnUntaggedImage(name) { try await self.require(imageName: name, what()) }
+            if try await !imageAPI.isOwnUntaggedImage(name) { try await imageAPI.require(imageName: name, what()) }
         }
         return nil
     }
@@ -137,9 +128,5 @@ extension EngineAPI {
         if isForwarded { return true }
         let tables = try await managerTables()
         return task.map { Confinement.mayEnter($0, in: tables) } ?? false
-    }
-
-    private func requireDeployer(_ what: @autoclosure () -> String) throws(Failure) {
-        if !caller.rights.deploysAny { throw refuse(what(), reason: "it needs the right to deploy a stack") }
     }
 }

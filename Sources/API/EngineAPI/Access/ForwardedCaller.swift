@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import DockerSchema
+import EngineCore
 import Primitives
 
 /// The caller of a request that a manager forwards to another node, which applies its rights.
@@ -44,7 +45,8 @@ extension EngineAPI {
         guard scope == .containers else { return self }
         var api = self
         if let text { api = acting(as: try ForwardedCaller.caller(in: text)) }
-        (api.isForwarded, api.recordsCalls) = (text != nil, false)
+        api.context.isForwarded = text != nil
+        api.context.recordsCalls = false
         return api
     }
 }

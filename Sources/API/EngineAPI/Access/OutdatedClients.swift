@@ -1,5 +1,7 @@
 import ClusterModel
 import DockerSchema
+import EngineCore
+import EnginePorts
 import NIOCore
 import NIOHTTP1
 import Primitives

@@ -1,5 +1,13 @@
+import ClusterAPI
 import ClusterModel
+import ContainerAPI
+import EngineCore
+import EnginePorts
 import HTTPTypes
+import ImageAPI
+import MonitorAPI
+import NodeAPI
+import UserAPI
 
 // The table of routes and roles. Its switches have no defaults, so that a new route does not compile without a row.
 
@@ -14,63 +22,77 @@ extension BriefRoute {
     }
 }
 
-extension ObjectRoute {
+extension ObjectRoute: ServedRoute where Kind: GuardedKind, Kind.ListingAPI: ServedPart {
     var access: RouteAccess {
         switch self {
         case .list: .view(.filtered)
         case .inspect(let name): Kind.access(reading: name)
-        case .remove(let name): Kind.access(changing: name)
         }
     }
 }
 
-extension UpdateRoute {
+extension RemovalRoute: ServedRoute where Kind: GuardedKind, Kind.ChangingAPI: ServedPart {
     var access: RouteAccess { Kind.access(changing: name) }
 }
 
-extension Service {
+extension UpdateRoute: ServedRoute where Kind: GuardedKind, Kind.ChangingAPI: ServedPart {
+    var access: RouteAccess { Kind.access(changing: name) }
+}
+
+extension Service: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .view(.service(name)) }
     static func access(changing name: String) -> RouteAccess { .deploy(.service(name)) }
 }
 
-extension Secret {
+extension Secret: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .view(.filtered) }
     static func access(changing name: String) -> RouteAccess { .deploy(.secret(name)) }
 }
 
-extension ClusterModel.Config {
+extension ClusterModel.Config: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .view(.filtered) }
     static func access(changing name: String) -> RouteAccess { .deploy(.config(name)) }
 }
 
-extension ClusterModel.Network {
+extension ClusterModel.Network: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .view(.filtered) }
     static func access(changing name: String) -> RouteAccess { .deploy(.filtered) }
 }
 
-extension ClusterModel.Node {
+extension ClusterModel.Node: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .anyone }
     static func access(changing name: String) -> RouteAccess { .admin }
 }
 
-extension VolumeRecord {
+extension VolumeRecord: GuardedKind {
     static func access(reading name: String) -> RouteAccess { .view(.filtered) }
     static func access(changing name: String) -> RouteAccess { .admin }
 }
 
-extension ServiceRoute {
+extension ServiceRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .revisions(let name): .view(.service(name))
         case .create, .placement, .runSpec: .deploy(.filtered)
-        case .logs(let name), .rebalance(let name), .promote(let name): .deploy(.service(name))
+        case .rebalance(let name), .promote(let name): .deploy(.service(name))
         // Admission checks that the caller may enter the container.
         case .run(let name), .renew(let name): .deploy(.service(name))
         }
     }
 }
 
-extension TaskRoute {
+extension MonitorRoute: ServedRoute {
+    var access: RouteAccess {
+        switch self {
+        case .serviceLogs(let name): .deploy(.service(name))
+        case .clusterLogs: .deploy(.filtered)
+        case .events: .view(.filtered)
+        case .networkCheck: .admin
+        }
+    }
+}
+
+extension TaskRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list: .view(.filtered)
@@ -80,7 +102,7 @@ extension TaskRoute {
     }
 }
 
-extension StackRoute {
+extension StackRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .revisions(let name): .view(.stack(name))
@@ -89,7 +111,7 @@ extension StackRoute {
     }
 }
 
-extension DeploymentRoute {
+extension DeploymentRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list(let name): .view(.stack(name))
@@ -99,7 +121,7 @@ extension DeploymentRoute {
     }
 }
 
-extension SourceRoute {
+extension SourceRoute: ServedRoute {
     /// A source makes the managers connect to its addresses, and creates stacks for previews, so administrators set it.
     var access: RouteAccess {
         switch self {
@@ -112,7 +134,7 @@ extension SourceRoute {
     }
 }
 
-extension StackVariableRoute {
+extension StackVariableRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list(let name): .view(.stack(name))
@@ -121,7 +143,7 @@ extension StackVariableRoute {
     }
 }
 
-extension KeptFileRoute {
+extension KeptFileRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .read(let name), .remove(let name): .deploy(.stack(name))
@@ -130,7 +152,7 @@ extension KeptFileRoute {
     }
 }
 
-extension StackKeyRoute {
+extension StackKeyRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .key(let name), .unwrap(let name): .deploy(.stack(name))
@@ -138,7 +160,7 @@ extension StackKeyRoute {
     }
 }
 
-extension StackPolicyRoute {
+extension StackPolicyRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .read(let name): .view(.stack(name))
@@ -148,7 +170,7 @@ extension StackPolicyRoute {
     }
 }
 
-extension UserRoute {
+extension UserRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list, .inspect, .create, .update, .remove, .ticket: .admin
@@ -156,7 +178,7 @@ extension UserRoute {
     }
 }
 
-extension CallerRoute {
+extension CallerRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .identity, .ticket, .login: .anyone
@@ -164,7 +186,7 @@ extension CallerRoute {
     }
 }
 
-extension NetworkRoute {
+extension NetworkRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .create, .makeAttachable: .deploy(.filtered)
@@ -173,12 +195,11 @@ extension NetworkRoute {
     }
 }
 
-extension SwarmRoute {
+extension SwarmRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .inspect: .view(.filtered)
-        case .logs: .deploy(.filtered)
-        case .initialize, .join, .leave, .update, .unlockKey, .unlock, .recover, .backup, .restore, .networkCheck,
+        case .initialize, .join, .leave, .update, .unlockKey, .unlock, .recover, .backup, .restore,
             .restoreKit, .kitProgress,
             .tokens:
             .admin
@@ -186,7 +207,7 @@ extension SwarmRoute {
     }
 }
 
-extension ClusterVolumeRoute {
+extension ClusterVolumeRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list, .slots: .view(.filtered)
@@ -196,7 +217,7 @@ extension ClusterVolumeRoute {
     }
 }
 
-extension BackupRoute {
+extension BackupRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .repositories: .deploy(.filtered)
@@ -208,7 +229,7 @@ extension BackupRoute {
     }
 }
 
-extension FrontDoorRoute {
+extension FrontDoorRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .inspect: .view(.filtered)
@@ -217,11 +238,11 @@ extension FrontDoorRoute {
     }
 }
 
-extension StackRestoreRoute {
+extension StackRestoreRoute: ServedRoute {
     var access: RouteAccess { .admin }
 }
 
-extension ImageUpdateRoute {
+extension ImageUpdateRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .findings: .view(.filtered)
@@ -232,7 +253,7 @@ extension ImageUpdateRoute {
     }
 }
 
-extension MaintenanceRoute {
+extension MaintenanceRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .inspect(let name): .view(.stack(name))
@@ -241,7 +262,7 @@ extension MaintenanceRoute {
     }
 }
 
-extension StackStopRoute {
+extension StackStopRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .stop(let name), .start(let name): .deploy(.stack(name))
@@ -249,7 +270,7 @@ extension StackStopRoute {
     }
 }
 
-extension RegistryRoute {
+extension RegistryRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list, .login, .logout: .admin
@@ -257,11 +278,11 @@ extension RegistryRoute {
     }
 }
 
-extension ReceiverRoute {
+extension ReceiverRoute: ServedRoute {
     var access: RouteAccess { .admin }
 }
 
-extension ProblemRoute {
+extension ProblemRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list: .view(.filtered)
@@ -270,23 +291,23 @@ extension ProblemRoute {
     }
 }
 
-extension AuditRoute {
+extension AuditRoute: ServedRoute {
     var access: RouteAccess { .view(.filtered) }
 }
 
 // MARK: A node
 
-extension SystemRoute {
+extension SystemRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .version, .plugins: .anyone
-        case .info, .events, .neighbors: .view(.filtered)
+        case .info, .neighbors: .view(.filtered)
         case .diskUsage: .admin
         }
     }
 }
 
-extension OwnNodeRoute {
+extension OwnNodeRoute: ServedRoute {
     var access: RouteAccess {
         switch subject {
         case .stats, .curves: .view(.filtered)
@@ -295,11 +316,11 @@ extension OwnNodeRoute {
     }
 }
 
-extension MetricsRoute {
+extension MetricsRoute: ServedRoute {
     var access: RouteAccess { .view(.filtered) }
 }
 
-extension RebootRoute {
+extension RebootRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .outlook: .admin
@@ -307,7 +328,7 @@ extension RebootRoute {
     }
 }
 
-extension MachineEndRoute {
+extension MachineEndRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .stop: .admin
@@ -315,7 +336,7 @@ extension MachineEndRoute {
     }
 }
 
-extension VolumeRoute {
+extension VolumeRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .create, .prune: .admin
@@ -325,7 +346,7 @@ extension VolumeRoute {
 
 // MARK: Containers
 
-extension ContainerRoute {
+extension ContainerRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .list: .view(.filtered)
@@ -342,7 +363,7 @@ extension ContainerRoute {
     }
 }
 
-extension ContainerFileRoute {
+extension ContainerFileRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .status(let name), .read(let name), .write(let name), .changes(let name), .changedBinds(let name),
@@ -353,7 +374,7 @@ extension ContainerFileRoute {
     }
 }
 
-extension ExecRoute {
+extension ExecRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .inspect(let id), .resize(let id): .deploy(.exec(id))
@@ -373,7 +394,7 @@ extension StreamRoute {
 
 // MARK: Images
 
-extension ImageRoute {
+extension ImageRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         // `docker inspect` asks for an image of every name, and goes on only after a 404.
@@ -388,7 +409,7 @@ extension ImageRoute {
     }
 }
 
-extension BuildRoute {
+extension BuildRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
         case .build, .cancel: .deploy(.filtered)
@@ -397,7 +418,7 @@ extension BuildRoute {
     }
 }
 
-extension RegistryCallRoute {
+extension RegistryCallRoute: ServedRoute {
     var access: RouteAccess {
         // The handler says what is wrong with the path.
         guard let call = try? RegistryCall(path: path) else { return .anyone }

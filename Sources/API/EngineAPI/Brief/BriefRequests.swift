@@ -1,3 +1,5 @@
+import EngineCore
+import EnginePorts
 import HTTPTypes
 import LinuxSystem
 import Logging

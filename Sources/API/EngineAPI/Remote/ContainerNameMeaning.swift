@@ -1,7 +1,11 @@
 import Access
 import ClusterModel
 import ClusterState
+import ContainerAPI
 import DockerSchema
+import EngineCore
+import EnginePorts
+import MonitorAPI
 import Primitives
 
 /// The result of a request that names a task by the `container_name` of its compose file.
@@ -76,7 +80,8 @@ extension EngineAPI {
             id: container.containerID, name: task.name, created: task.meta.createdAt,
             definition: Docker.ContainerCreate(task, labels: task.spec.container.labels), state: state)
         (known.isTask, known.task) = (true, task)
-        let text = try json(service, tables, view: .docker, sight: caller.rights.sight(of: service.spec.stack))
+        let text = try monitorAPI.json(
+            service, tables, view: .docker, sight: caller.rights.sight(of: service.spec.stack))
         guard let details = shown((try? await containers.container(known.id)) ?? known) else { return nil }
         var answer = Docker.Container(details)
         answer.addServicePorts(of: details)

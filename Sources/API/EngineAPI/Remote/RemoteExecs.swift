@@ -1,3 +1,4 @@
+import EnginePorts
 import NIOCore
 import Synchronization
 

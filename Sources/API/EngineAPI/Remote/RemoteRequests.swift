@@ -1,7 +1,10 @@
 import Access
 import ClusterModel
 import ClusterState
+import ContainerAPI
 import DockerSchema
+import EngineCore
+import EnginePorts
 import HTTPTypes
 import Logging
 import NIOCore
@@ -123,7 +126,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         of target: RemoteTarget, _ head: HTTPRequestHead, body: [UInt8]?, _ api: EngineAPI,
         _ port: any RemoteContainerPort, on loop: any EventLoop
     ) async throws -> Destination {
-        if case .exec(let id) = target.subject { try api.execLosses.check(id) }
+        if case .exec(let id) = target.subject { try api.containerAPI.execLosses.check(id) }
         var (target, uri) = (target, head.uri)
         var place =
             switch target.subject {
@@ -146,7 +149,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         guard let place else { return .here(uri: uri) }
         let method = HTTPRequest.Method(head.method.rawValue) ?? .options
         try await api.authorize(forwarding: method, uri, body: body, to: place)
-        await api.record(AuditedCall(method, uri, execBody: body), forwardedTo: place)
+        await api.record(AuditedCall(method, uri, execBody: body), among: api.containers, forwardedTo: place)
         let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder)
         return .node(
             RemoteCall(
@@ -215,7 +218,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         try encoder.channel.syncOptions?.setOption(.autoRead, value: false)
         let terms = StreamTerms(
             isTerminal: false, hasFrames: true, takesInput: true, halfClose: .endsInput, outlivesClient: false)
-        let session = StreamSession(terms, client: client, api: api)
+        let session = StreamSession(terms, client: client, api: api.containerAPI)
         let end = ProgramEnd(.socket, session)
         let pipeline = call.channel.pipeline.syncOperations
         try pipeline.addHandler(MissingAnswer(BriefAnswer(failure: call.loss).closing(at: api.cluster.now())))
@@ -229,7 +232,7 @@ final class RemoteRequests: ChannelDuplexHandler {
 
     /// Keeps a client from getting an exit code for streams that were cut.
     private func reportLosses(of call: RemoteCall, _ client: ClientEnd) throws {
-        let (losses, watchers, tunnel) = (api.execLosses, api.watchers, call.channel)
+        let (losses, watchers, tunnel) = (api.containerAPI.execLosses, api.containerAPI.watchers, call.channel)
         let pipeline = tunnel.pipeline.syncOperations
         if let id = call.target.startedExec {
             client.onCut = { losses.note(.closedByDaemon, of: id) }

@@ -1,4 +1,8 @@
+import ContainerAPI
 import DockerSchema
+import EngineCore
+import EnginePorts
+import MonitorAPI
 import NIOHTTP1
 
 /// A request about one container, exec, node or build, which may have to be forwarded to another node.
@@ -92,5 +96,29 @@ struct RemoteTarget: Sendable {
         }
         if !isUpgrade { text += "Connection: close\r\n" }
         return text + "\r\n"
+    }
+}
+
+extension RequestTarget {
+    /// Whether a manager may send this request to another node: it concerns one existing container, an exec, a build,
+    /// or the node itself.
+    var isForManagers: Bool {
+        switch path.first {
+        case "containers":
+            switch path.count {
+            case 2: !["create", "json", "prune"].contains(path[1])
+            case 3: true
+            default: path.count == 4 && path[2...] == ["attach", "ws"]
+            }
+        case "exec": path.count == 3
+        case "nodes": path.count > 2 && OwnNodeRoute.Subject(path: path[2...]) != nil
+        default: builder != nil
+        }
+    }
+
+    /// The ID of the manager that is to run this build, or to push or inspect this image.
+    var builder: String? {
+        let isOfImage = path.count > 2 && path[0] == "images" && ["push", "json"].contains(path.last)
+        return isOfImage || path == ["build"] ? query["node"] : nil
     }
 }

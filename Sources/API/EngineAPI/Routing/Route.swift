@@ -1,36 +1,54 @@
+import ClusterAPI
 import ClusterModel
+import ContainerAPI
+import EngineCore
+import EnginePorts
 import HTTPTypes
-import HummingbirdCore
+import ImageAPI
+import MonitorAPI
+import NodeAPI
 import Primitives
+import UserAPI
 
 /// A request's operation, with the names from its path.
 enum Route: Sendable {
     case brief(BriefRoute)
     /// Handled by ``BriefRequests``, provided that the connection has no other request in flight.
     case stream(StreamRoute)
-    case subject(any SubjectRoute)
+    case subject(any ServedRoute)
 
     /// Keyed by the first path segment.
-    private static let subjects: [String: [any SubjectRoute.Type]] = [
+    private static let subjects: [String: [any ServedRoute.Type]] = [
         "audit": [AuditRoute.self],
         "auth": [ImageRoute.self],
         "build": [BuildRoute.self],
         "commit": [ContainerFileRoute.self],
-        "configs": [ObjectRoute<ClusterModel.Config>.self, UpdateRoute<ClusterModel.Config>.self],
+        "configs": [
+            ObjectRoute<ClusterModel.Config>.self, RemovalRoute<ClusterModel.Config>.self,
+            UpdateRoute<ClusterModel.Config>.self,
+        ],
         "containers": [ContainerRoute.self, ContainerFileRoute.self],
         "distribution": [ImageRoute.self],
-        "events": [SystemRoute.self],
+        "events": [MonitorRoute.self],
         "exec": [ExecRoute.self],
         "images": [ImageRoute.self],
         "info": [SystemRoute.self],
         "metrics": [MetricsRoute.self],
-        "networks": [ObjectRoute<ClusterModel.Network>.self, NetworkRoute.self],
-        "nodes": [ObjectRoute<ClusterModel.Node>.self, UpdateRoute<ClusterModel.Node>.self],
+        "networks": [
+            ObjectRoute<ClusterModel.Network>.self, RemovalRoute<ClusterModel.Network>.self, NetworkRoute.self,
+        ],
+        "nodes": [
+            ObjectRoute<ClusterModel.Node>.self, RemovalRoute<ClusterModel.Node>.self,
+            UpdateRoute<ClusterModel.Node>.self,
+        ],
         "plugins": [SystemRoute.self],
         "receivers": [ReceiverRoute.self],
         "registries": [RegistryRoute.self],
-        "secrets": [ObjectRoute<Secret>.self, UpdateRoute<Secret>.self],
-        "services": [ObjectRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self],
+        "secrets": [ObjectRoute<Secret>.self, RemovalRoute<Secret>.self, UpdateRoute<Secret>.self],
+        "services": [
+            ObjectRoute<Service>.self, RemovalRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self,
+            MonitorRoute.self,
+        ],
         "sources": [SourceRoute.self],
         "stacks": [
             StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self,
@@ -39,14 +57,14 @@ enum Route: Sendable {
         ],
         "swarm": [
             SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,
-            ProblemRoute.self, ImageUpdateRoute.self,
+            ProblemRoute.self, ImageUpdateRoute.self, MonitorRoute.self,
         ],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],
         "users": [UserRoute.self],
         "v2": [RegistryCallRoute.self],
         "version": [SystemRoute.self],
-        "volumes": [ObjectRoute<VolumeRecord>.self, VolumeRoute.self],
+        "volumes": [ObjectRoute<VolumeRecord>.self, RemovalRoute<VolumeRecord>.self, VolumeRoute.self],
         "whoami": [CallerRoute.self],
     ]
 
@@ -96,18 +114,4 @@ enum Route: Sendable {
         default: Failure.unknownRoute
         }
     }
-}
-
-/// The operations on one subject. Each type holds both their paths and their handlers, so that a new operation touches
-/// one file.
-protocol SubjectRoute: Sendable {
-    /// nil if the request matches none of the operations.
-    ///
-    /// - Parameter path: decoded segments, the subject's name first.
-    init?(_ method: HTTPRequest.Method, _ path: [String])
-
-    /// The operation's row in the table of routes and roles.
-    var access: RouteAccess { get }
-
-    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response
 }

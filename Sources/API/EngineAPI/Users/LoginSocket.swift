@@ -3,12 +3,15 @@ import AccessSchema
 import ClusterModel
 import ClusterState
 import DockerSchema
+import EngineCore
+import EnginePorts
 import Glibc
 import LinuxSystem
 import Logging
 import NIOCore
 import Primitives
 import Synchronization
+import UserAPI
 
 /// Opens sessions for programs on this machine that act for a user: the forced command of sshd, and the dashboard.
 ///
@@ -17,8 +20,6 @@ import Synchronization
 /// SSH key.
 final class LoginSocket: Sendable {
     private typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
-
-    static let sshAccount = "swarm-git"
 
     private let api: EngineAPI
     private let path: String
@@ -141,17 +142,17 @@ final class LoginSocket: Sendable {
         let isQuery = request.IsQuery == true
         switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Ticket, request.Link, request.Name) {
         case (let key?, nil, nil, nil):
-            guard peer.uid == geteuid() || peer.account == LoginSocket.sshAccount else {
-                throw Failure(.permissionDenied, "only the account \(LoginSocket.sshAccount) logs in with SSH keys")
+            guard peer.uid == geteuid() || peer.account == LocalPeer.sshAccount else {
+                throw Failure(.permissionDenied, "only the account \(LocalPeer.sshAccount) logs in with SSH keys")
             }
             return (try Grant(key: key, isSSH: true, in: try await api.managerTables(), at: api.cluster.now()), nil)
         case (nil, let ticket?, nil, nil) where !isQuery: return (try await redeem(ticket, origin), nil)
         case (nil, nil, let link?, nil):
-            if isQuery { return (try api.holder(ofLink: link).grant, nil) }
-            return try await api.setPassword(request.Password ?? "", byLink: link, from: origin)
+            if isQuery { return (try api.userAPI.holder(ofLink: link).grant, nil) }
+            return try await api.userAPI.setPassword(request.Password ?? "", byLink: link, from: origin)
         case (nil, nil, nil, let name?) where !isQuery:
             do {
-                return try await api.logIn(name.lowercased(), request, at: address, from: origin)
+                return try await api.userAPI.logIn(name.lowercased(), request, at: address, from: origin)
             } catch let refusal as PasswordRefusal where refusal.isGuess {
                 // A name that is no user's may be a password in the wrong field.
                 let user = api.users.applied()?.user(named: name.lowercased())?.name ?? "an unknown user"

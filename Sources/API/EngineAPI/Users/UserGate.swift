@@ -1,10 +1,12 @@
 import Access
 import ClusterModel
 import ClusterState
+import EngineCore
 import LinuxSystem
 import NIOCore
 import Primitives
 import Synchronization
+import UserAPI
 
 /// Ends the connections of users whose grants no longer hold.
 final class UserGate: Sendable {
@@ -13,7 +15,6 @@ final class UserGate: Sendable {
         var isWatching = false
     }
 
-    let passwords = PasswordChecks()
     let applied: @Sendable () -> ClusterTables?
     private let now: @Sendable () -> Timestamp
     private let state = Mutex(State())

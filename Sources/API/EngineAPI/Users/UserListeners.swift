@@ -2,6 +2,8 @@ import Access
 import AccessSchema
 import ClusterModel
 import ClusterState
+import EngineCore
+import EnginePorts
 import Glibc
 import LinuxSystem
 public import Logging
@@ -9,9 +11,10 @@ import NIOCore
 import NIOSSL
 import Primitives
 import Synchronization
+public import UserAPI
 
 /// A manager's two ways in for users: TLS, and the ``LoginSocket``. Each is open only while a user needs it.
-public actor UserListeners {
+public actor UserListeners: UserListening {
     /// Where the node is now.
     public struct Place: Hashable, Sendable {
         /// The address to listen at.
@@ -31,9 +34,11 @@ public actor UserListeners {
     }
 
     /// Nil if TLS is turned off.
-    nonisolated let port: UInt16?
+    package nonisolated let port: UInt16?
     /// Why a listener that users need is not open.
-    private(set) var problem: String?
+    package private(set) var problem: String?
+
+    package nonisolated var advertisedHost: String? { place()?.advertisedHost }
 
     nonisolated let place: @Sendable () -> Place?
     private let logger: Logger
@@ -73,7 +78,7 @@ public actor UserListeners {
     }
 
     /// Opens and closes the listeners as the applied state requires.
-    func follow() async {
+    package func follow() async {
         let next = Task { [previous = pass] in
             await previous?.value
             await adjust()
@@ -147,14 +152,5 @@ public actor UserListeners {
         let listener = try await connections.listen(host: place.listenHost, port: Int(port))
         tls = (place.listenHost, Task { try await listener.run() })
         logger.info("the API listens for users at port \(port) of \(place.listenHost)")
-    }
-}
-
-extension EngineAPI {
-    /// A copy for a user's connections, which end with the grant.
-    func acting(under grant: Grant, from origin: String) -> EngineAPI {
-        var copy = acting(as: grant.caller(from: origin))
-        copy.grant = grant
-        return copy
     }
 }

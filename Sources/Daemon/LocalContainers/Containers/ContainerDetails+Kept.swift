@@ -1,8 +1,9 @@
 import AgentCore
 import ClusterModel
+import ContainerAPI
 import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import LaunchProtocol
 import LinuxSystem
 import NodeNetwork

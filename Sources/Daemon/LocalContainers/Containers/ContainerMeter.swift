@@ -1,5 +1,5 @@
 import ContainerRuntime
-package import EngineAPI
+package import EnginePorts
 package import LinuxSystem
 import NodeProbes
 import Primitives

@@ -1,4 +1,4 @@
-package import EngineAPI
+package import EnginePorts
 import Synchronization
 
 /// Broadcasts this node's container events. A listener that falls too far behind loses the newest events.

@@ -1,6 +1,6 @@
 import ClusterModel
 import ContainerRuntime
-import EngineAPI
+import EnginePorts
 import LaunchProtocol
 import LinuxSystem
 import Primitives

@@ -1,5 +1,5 @@
 import ContainerRuntime
-import EngineAPI
+import EnginePorts
 import Primitives
 import TaskLogs
 import WorkerNode

@@ -1,8 +1,9 @@
 package import AgentCore
 import ClusterModel
+import ContainerAPI
 import ContainerRuntime
 import DockerSchema
-package import EngineAPI
+package import EnginePorts
 import ImageStore
 import LaunchProtocol
 package import LinuxSystem

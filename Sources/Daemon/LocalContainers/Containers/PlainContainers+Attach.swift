@@ -2,7 +2,7 @@ import AgentCore
 import ClusterModel
 import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import Glibc
 import LinuxSystem
 import Logging

@@ -2,7 +2,8 @@ import AgentCore
 import ClusterModel
 import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EngineCore
+import EnginePorts
 import ImageStore
 import LaunchProtocol
 import LinuxSystem

@@ -2,7 +2,7 @@ package import AgentCore
 import ClusterModel
 package import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import LinuxSystem
 import NodeProbes
 package import Primitives

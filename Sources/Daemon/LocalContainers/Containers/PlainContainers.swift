@@ -2,7 +2,8 @@ package import AgentCore
 package import ClusterModel
 package import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EngineCore
+import EnginePorts
 package import ImageStore
 import LaunchProtocol
 import LinuxSystem

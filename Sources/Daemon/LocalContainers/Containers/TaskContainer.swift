@@ -1,8 +1,9 @@
 package import AgentCore
 package import ClusterModel
+import ContainerAPI
 package import ContainerRuntime
 import DockerSchema
-package import EngineAPI
+package import EnginePorts
 import ImageStore
 import LaunchProtocol
 import LinuxSystem

@@ -1,6 +1,6 @@
 package import ClusterModel
 package import DockerSchema
-import EngineAPI
+import EnginePorts
 import LinuxSystem
 import NodeNetwork
 package import Primitives

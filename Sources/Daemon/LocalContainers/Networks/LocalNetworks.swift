@@ -1,6 +1,7 @@
 package import ClusterModel
+import ContainerAPI
 package import DockerSchema
-import EngineAPI
+import EnginePorts
 import ImageStore
 package import LinuxSystem
 package import Logging

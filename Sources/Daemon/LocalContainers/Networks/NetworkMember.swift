@@ -1,6 +1,6 @@
 import ClusterModel
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import NodeNetwork
 import Primitives
 

@@ -1,6 +1,7 @@
 import AgentCore
 import ClusterModel
-import EngineAPI
+import EngineCore
+import EnginePorts
 import ImageBuild
 import ImageStore
 import LinuxSystem

@@ -3,7 +3,7 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import GRPCCore
 import LinuxSystem
 import NIOCore

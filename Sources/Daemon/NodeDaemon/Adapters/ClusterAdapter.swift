@@ -3,7 +3,8 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import DurableLog
-import EngineAPI
+import EngineCore
+import EnginePorts
 import GRPCCore
 import LinuxSystem
 import LogReading

@@ -3,7 +3,7 @@ import ClusterModel
 import ContainerFiles
 import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import ImageStore
 import LinuxSystem
 import LocalContainers

@@ -1,5 +1,5 @@
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import ImageStore
 import Primitives
 import Synchronization

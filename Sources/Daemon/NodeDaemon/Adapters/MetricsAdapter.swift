@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterWire
 import ContainerRuntime
-import EngineAPI
+import EnginePorts
 import Glibc
 import ImageStore
 import LinuxSystem

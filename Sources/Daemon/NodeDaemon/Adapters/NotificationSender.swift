@@ -1,7 +1,7 @@
 import ACME
 import AsyncHTTPClient
 import ConnectionFaults
-import EngineAPI
+import EnginePorts
 import Glibc
 import ImageStore
 import LinuxSystem

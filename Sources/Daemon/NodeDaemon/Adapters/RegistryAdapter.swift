@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import EngineAPI
+import EnginePorts
 import ImageStore
 import ManagerNode
 import NIOCore

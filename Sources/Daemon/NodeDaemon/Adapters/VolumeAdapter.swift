@@ -1,6 +1,7 @@
 import ClusterModel
 import ContainerFiles
-import EngineAPI
+import EngineCore
+import EnginePorts
 import LinuxSystem
 import VolumeStore
 import WorkerNode

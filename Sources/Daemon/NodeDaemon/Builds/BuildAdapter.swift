@@ -2,7 +2,7 @@ import ContainerFiles
 import ContainerRuntime
 import DockerSchema
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import ImageBuild
 import ImageStore
 import LinuxSystem

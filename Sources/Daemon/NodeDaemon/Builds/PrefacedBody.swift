@@ -1,5 +1,5 @@
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import NIOCore
 import Primitives
 import Synchronization

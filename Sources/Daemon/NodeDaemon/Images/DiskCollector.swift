@@ -2,7 +2,7 @@ import AgentCore
 import ClusterModel
 import ContainerFiles
 import Dockerfile
-import EngineAPI
+import EnginePorts
 import ImageStore
 import LinuxSystem
 import LocalContainers

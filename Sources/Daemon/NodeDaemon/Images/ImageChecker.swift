@@ -1,5 +1,6 @@
 import ClusterModel
-import EngineAPI
+import EngineCore
+import EnginePorts
 import ImageStore
 import LinuxSystem
 import Primitives

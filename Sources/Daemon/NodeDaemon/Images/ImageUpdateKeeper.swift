@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
-import EngineAPI
+import EngineCore
 import LinuxSystem
 import Logging
 import ManagerNode

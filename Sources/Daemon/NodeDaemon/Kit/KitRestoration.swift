@@ -1,8 +1,9 @@
+import ClusterAPI
 import ClusterModel
 import ClusterState
 import ClusterWire
 import DockerSchema
-import EngineAPI
+import EngineCore
 import LinuxSystem
 import Orchestration
 import Primitives

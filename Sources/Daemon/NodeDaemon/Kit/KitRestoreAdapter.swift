@@ -1,8 +1,10 @@
+import ClusterAPI
 import ClusterModel
 import ClusterState
 import ClusterWire
 import DockerSchema
-import EngineAPI
+import EngineCore
+import EnginePorts
 import LinuxSystem
 import Logging
 import Orchestration

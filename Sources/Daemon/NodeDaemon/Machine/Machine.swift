@@ -4,7 +4,7 @@ import ClusterWire
 import ContainerFiles
 import ContainerRuntime
 import DockerSchema
-import EngineAPI
+import EnginePorts
 import Glibc
 import ImageBuild
 import ImageStore

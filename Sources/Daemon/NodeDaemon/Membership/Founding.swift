@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import ClusterWire
-import EngineAPI
+import EnginePorts
 import LinuxSystem
 import Orchestration
 import Primitives

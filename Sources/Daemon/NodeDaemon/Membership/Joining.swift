@@ -1,7 +1,7 @@
 import ClusterMessages
 import ClusterModel
 import ClusterWire
-import EngineAPI
+import EnginePorts
 import GRPCCore
 import LinuxSystem
 import ManagerNode

@@ -1,7 +1,9 @@
 import Access
+import ClusterAPI
 import ClusterModel
 import ClusterState
 import EngineAPI
+import EngineCore
 import Following
 import LinuxSystem
 import Logging
@@ -109,7 +111,7 @@ actor SourceKeeper {
         var revision: UInt64?
         if let stack = write.stackToRemember {
             let caller = Caller(author: Author(name: SourceWork.author), rights: .administrator, origin: "local")
-            revision = try await work.api.acting(as: caller).rememberRevision(ofStack: stack)
+            revision = try await work.api.acting(as: caller).clusterAPI.rememberRevision(ofStack: stack)
         }
         var random = SystemRandomNumberGenerator()
         let id = StackID(using: &random)

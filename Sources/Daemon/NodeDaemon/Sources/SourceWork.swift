@@ -1,7 +1,9 @@
 import Access
+import ClusterAPI
 import ClusterModel
 import DockerSchema
 import EngineAPI
+import EngineCore
 import Following
 import Glibc
 import LinuxSystem
@@ -68,7 +70,7 @@ struct SourceWork: Sendable {
     func repeatPush(ofStack stack: String, user: UInt32) async {
         let caller = Caller(author: Author(name: SourceWork.author), rights: .administrator, origin: "local")
         do {
-            try await api.acting(as: caller).repeatPush(ofStack: stack) { job, objects, rights in
+            try await api.acting(as: caller).clusterAPI.repeatPush(ofStack: stack) { job, objects, rights in
                 await deploy(job, from: nil, user: user, push: (objects, rights))
             }
         } catch { log.warning("stack \(stack): cannot deploy the pushed commit with its changed variables: \(error)") }

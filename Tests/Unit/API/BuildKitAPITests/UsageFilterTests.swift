@@ -1,5 +1,5 @@
 import Dockerfile
-import EngineAPI
+import ImageAPI
 import Primitives
 import Testing
 

@@ -2,7 +2,9 @@ import DockerSchema
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EngineCore
+@testable import MonitorAPI
+@testable import NodeAPI
 
 /// The additions of Docker's API 1.52 and later.
 @Suite struct APIVersionTests {

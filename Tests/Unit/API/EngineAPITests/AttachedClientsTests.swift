@@ -1,7 +1,8 @@
 import Synchronization
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
+@testable import EnginePorts
 
 /// A container's exit event is held until its attached clients have read their output.
 @Suite struct AttachedClientsTests {

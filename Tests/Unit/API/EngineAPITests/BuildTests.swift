@@ -1,7 +1,7 @@
 import DockerSchema
 import Dockerfile
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Foundation
 import Testing
 

@@ -1,7 +1,7 @@
 import Dockerfile
 import Testing
 
-@testable import EngineAPI
+@testable import ImageAPI
 
 @Suite struct ClassicBuildOutputTests {
     private static func output(_ dockerfile: String, _ events: [BuildEvent]) throws -> String {

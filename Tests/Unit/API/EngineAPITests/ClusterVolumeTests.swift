@@ -6,7 +6,9 @@ import Primitives
 import Telemetry
 import Testing
 
-@testable import EngineAPI
+@testable import ClusterAPI
+@testable import EnginePorts
+@testable import MonitorAPI
 
 /// `/swarm/volumes`, and the other places in which the API shows backups, moves and standby copies.
 @Suite struct ClusterVolumeTests {

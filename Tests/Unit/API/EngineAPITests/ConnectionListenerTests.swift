@@ -1,5 +1,6 @@
-import EngineAPI
+import ContainerAPI
 import EngineFakes
+import EnginePorts
 import LinuxSystem
 import NIOCore
 import Testing

@@ -1,7 +1,7 @@
 import DockerSchema
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
 
 @Suite struct ContainerAliasTests {
     @Test func newerClientsSeeOnlyTheAliasesThatWereGiven() {

@@ -1,5 +1,5 @@
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 /// Everyday container commands with the real `docker` client.

@@ -1,6 +1,6 @@
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import NIOHTTP1
 import Testing
 

@@ -3,7 +3,8 @@ import EngineFakes
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
+@testable import ImageAPI
 
 /// `GET /containers/json` and other routes that cover all containers.
 @Suite struct ContainerListTests {

@@ -2,7 +2,8 @@ import DockerSchema
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
+@testable import MonitorAPI
 
 @Suite struct CurveRingTests {
     private func points(_ ring: CurveRing, _ steps: ClosedRange<Int64>) -> [Float?] { steps.map { ring[$0]?.last } }

@@ -6,7 +6,7 @@ import Synchronization
 import Telemetry
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
 
 /// An entry node whose counters grow with every sample.
 private final class BusyNode: MetricsPort {

@@ -1,6 +1,6 @@
 import ClusterState
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 /// Runs the real `docker` client against the served API.

@@ -1,6 +1,6 @@
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 /// Docker sends these fields even when they are empty, and clients read them without checking that they exist.

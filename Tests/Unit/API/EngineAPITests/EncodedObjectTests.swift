@@ -5,7 +5,8 @@ import EngineFakes
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
+@testable import MonitorAPI
 @testable import Problems
 
 /// The JSON of objects is cached between responses, and must never be stale.

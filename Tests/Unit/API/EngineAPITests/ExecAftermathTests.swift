@@ -1,6 +1,7 @@
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
+@testable import EnginePorts
 
 @Suite struct ExecAftermathTests {
     @Test func aClientThatWasBehindGetsAnotherInterval() {

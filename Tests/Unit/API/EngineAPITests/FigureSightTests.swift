@@ -8,7 +8,8 @@ import Synchronization
 import Telemetry
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
+@testable import MonitorAPI
 
 /// An entry node with a service and a host name of each stack.
 private final class SharedNode: MetricsPort {

@@ -5,7 +5,9 @@ import EngineFakes
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import ClusterAPI
+@testable import EngineCore
+@testable import EnginePorts
 
 @Suite struct FrontDoorRouteTests {
     private let certificate = """

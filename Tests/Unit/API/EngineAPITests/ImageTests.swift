@@ -3,7 +3,8 @@ import EngineFakes
 import NIOHTTP1
 import Testing
 
-@testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
 
 @Suite struct ImageTests {
     private func escaped(_ text: String) -> String { PercentCoding.encode(text) }
@@ -30,7 +31,7 @@ import Testing
             ("reg:5000/web:1", digest, "reg:5000/web@\(digest)"), ("web@\(digest)", "2", "web:2@\(digest)"),
             ("web:", nil, "web"), ("web:1", nil, "web:1"),
         ] as [(String, String?, String)] {
-            #expect(EngineAPI.reference(name, tag: tag) == reference)
+            #expect(ImageTransfer.reference(name, tag: tag) == reference)
         }
     }
 

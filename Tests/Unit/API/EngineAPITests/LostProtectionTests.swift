@@ -4,7 +4,8 @@ import DockerSchema
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import ClusterAPI
+@testable import EnginePorts
 
 @Suite struct LostProtectionTests {
     private func spec(_ labels: [String: String], volume: String = "data") -> ServiceSpec {

@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import EngineAPI
+@testable import EnginePorts
 
 /// The socket that managers reach through tunnels.
 @Suite struct ManagersSocketTests {

@@ -12,6 +12,7 @@ import Telemetry
 import Testing
 
 @testable import EngineAPI
+@testable import EnginePorts
 // This module also declares `sockaddr_in`. Which declaration the compiler uses depends on which it reads first.
 @testable import Problems
 

@@ -1,7 +1,8 @@
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
+@testable import EnginePorts
 
 @Suite struct NodeEventLogTests {
     @Test func aStreamThatEndsHasTheEventsThatAreStillHeld() async throws {

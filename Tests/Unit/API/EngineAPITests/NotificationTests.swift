@@ -3,7 +3,7 @@ import DockerSchema
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
 @testable import Problems
 
 private func receiver(

@@ -2,7 +2,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
 
 /// Responses to clients that request an older API version.
 @Suite struct OlderClientTests {

@@ -4,7 +4,7 @@ import EngineFakes
 import NIOHTTP1
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
 
 /// Fields that tools written for Docker's daemon rely on.
 @Suite struct OtherClientTests {

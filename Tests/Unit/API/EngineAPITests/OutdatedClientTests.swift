@@ -6,6 +6,7 @@ import NIOHTTP1
 import Testing
 
 @testable import EngineAPI
+@testable import EnginePorts
 
 /// A `swarmctl` before the last release may only read.
 @Suite struct OutdatedClientTests {

@@ -9,6 +9,9 @@ import Synchronization
 import Testing
 
 @testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
+@testable import UserAPI
 
 private let factorKey = Array("12345678901234567890".utf8)
 private let password = "plum orbit lantern nine"
@@ -171,18 +174,20 @@ struct PersonalLoginTests {
             builds: FakeBuilds(), registry: FakeRegistry(), appliedTables: { tables }, endContainers: { [] })
     }
 
-    private func welcome() async throws -> Grant { try await api.setPassword(password, byLink: "secret", from: "a").0 }
+    private func welcome() async throws -> Grant {
+        try await api.userAPI.setPassword(password, byLink: "secret", from: "a").0
+    }
 
     private func logIn(_ text: String = password, as name: String = "ada", code: String? = nil) async throws -> Grant {
         var request = AccessJSON.LoginRequest()
         (request.Password, request.Code) = (text, code)
-        return try await api.logIn(name, request, at: "192.0.2.1", from: "a").0
+        return try await api.userAPI.logIn(name, request, at: "192.0.2.1", from: "a").0
     }
 
     private func change(_ grant: Grant, _ edit: (inout AccessJSON.LoginChange) -> Void) async throws {
         var change = AccessJSON.LoginChange(Password: password)
         edit(&change)
-        try await api.acting(under: grant, from: "a").changeLogin(change)
+        try await api.acting(under: grant, from: "a").userAPI.changeLogin(change)
     }
 
     private func holds(_ grant: Grant) async throws -> Bool {
@@ -191,7 +196,7 @@ struct PersonalLoginTests {
     }
 
     @Test func `A link sets a password once, even at a manager that lags`() async throws {
-        await #expect(throws: Failure.self) { try await api.setPassword("short", byLink: "secret", from: "a") }
+        await #expect(throws: Failure.self) { try await api.userAPI.setPassword("short", byLink: "secret", from: "a") }
         await #expect(throws: PasswordRefusal.wrongLogin) { try await logIn("") }
         #expect(try await welcome().rights == .limited(deploy: [], view: ["shop"]))
         await #expect(throws: Failure.self) { try await welcome() }

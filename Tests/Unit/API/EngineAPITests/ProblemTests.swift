@@ -5,7 +5,7 @@ import DockerSchema
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
 @testable import Problems
 
 /// Three managers, and a service of the stack `shop` with one replica. Times are seconds.

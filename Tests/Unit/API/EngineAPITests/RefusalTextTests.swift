@@ -1,6 +1,6 @@
 import Testing
 
-@testable import EngineAPI
+@testable import EnginePorts
 @testable import Problems
 
 @Suite struct RefusalTextTests {

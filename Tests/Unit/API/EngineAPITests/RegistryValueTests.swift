@@ -2,7 +2,9 @@ import HTTPTypes
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
+@testable import ImageAPI
 
 /// The cluster registry's handling of paths, ranges and uploads, without a server.
 @Suite struct RegistryValueTests {

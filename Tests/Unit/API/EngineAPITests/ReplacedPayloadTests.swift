@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import ClusterAPI
 
 @Suite struct ReplacedPayloadTests {
     /// Secrets with higher numbers are newer.

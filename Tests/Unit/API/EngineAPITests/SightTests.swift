@@ -7,6 +7,8 @@ import Primitives
 import Testing
 
 @testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
 
 /// What callers see of the routes that they may call.
 @Suite struct SightTests {

@@ -2,7 +2,7 @@ import NIOCore
 import NIOEmbedded
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
 
 /// docker-py loses data that arrives together with a stream's response head.
 @Suite struct SplitResponseHeadTests {

@@ -1,6 +1,6 @@
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Foundation
 import Testing
 

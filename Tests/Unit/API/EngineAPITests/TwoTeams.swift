@@ -11,7 +11,11 @@ import NIOPosix
 import Primitives
 import Testing
 
+@testable import ContainerAPI
 @testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
+@testable import MonitorAPI
 
 /// A manager and a worker with the stacks `shop` and `bank`, and a socket for each role.
 ///

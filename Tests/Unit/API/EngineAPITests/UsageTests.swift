@@ -5,7 +5,8 @@ import Primitives
 import Synchronization
 import Testing
 
-@testable import EngineAPI
+@testable import ContainerAPI
+@testable import EnginePorts
 
 /// Container resource usage, as `GET /containers/{id}/stats` reports it.
 @Suite struct UsageTests {

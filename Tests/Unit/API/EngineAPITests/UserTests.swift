@@ -7,7 +7,9 @@ import EngineFakes
 import Primitives
 import Testing
 
-@testable import EngineAPI
+@testable import EngineCore
+@testable import EnginePorts
+@testable import UserAPI
 
 struct UserTests {
     private static let key =

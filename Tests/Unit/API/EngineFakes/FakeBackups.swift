@@ -1,7 +1,7 @@
 public import ClusterModel
 public import ClusterState
 public import DockerSchema
-public import EngineAPI
+public import EnginePorts
 import Primitives
 public import Recovering
 

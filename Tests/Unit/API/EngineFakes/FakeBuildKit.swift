@@ -1,5 +1,8 @@
-public import EngineAPI
+import ContainerAPI
+import EngineAPI
+public import EnginePorts
 import Foundation
+public import ImageAPI
 public import LinuxSystem
 import Logging
 import Primitives
@@ -27,7 +30,7 @@ public final class FakeBuildKit: BuildKitPort {
 
     public func run() {}
 
-    public func serving(_ api: EngineAPI) -> any BuildKitPort { self }
+    public func serving(_ api: ImageAPI) -> any BuildKitPort { self }
 
     public func cancel(_ id: String) { state.withLock { $0.cancelled.append(id) } }
 }

@@ -1,5 +1,6 @@
 public import Dockerfile
-public import EngineAPI
+public import EnginePorts
+import ImageAPI
 import NIOCore
 import Primitives
 import Synchronization

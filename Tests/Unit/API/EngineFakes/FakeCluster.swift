@@ -1,7 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import DockerSchema
-public import EngineAPI
+public import EnginePorts
 import NIOCore
 public import Primitives
 public import Problems

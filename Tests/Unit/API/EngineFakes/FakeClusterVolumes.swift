@@ -1,6 +1,6 @@
 public import ClusterModel
 import ClusterState
-public import EngineAPI
+public import EnginePorts
 import Primitives
 
 /// Nodes with fixed answers about their volumes.

@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
-import EngineAPI
+import EnginePorts
+import MonitorAPI
 import Primitives
 
 extension FakeEngine {

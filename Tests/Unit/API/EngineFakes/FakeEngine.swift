@@ -1,7 +1,10 @@
+import ContainerAPI
 public import EngineAPI
+public import EnginePorts
 import Foundation
 import LinuxSystem
 import Logging
+public import MonitorAPI
 
 /// A served API over fakes, on a unix socket of its own.
 public struct FakeEngine: Sendable {

@@ -1,6 +1,6 @@
 import ClusterModel
 public import DockerSchema
-public import EngineAPI
+public import EnginePorts
 import NIOCore
 public import Primitives
 

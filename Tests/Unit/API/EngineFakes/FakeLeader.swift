@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-public import EngineAPI
+public import EnginePorts
 import Orchestration
 import Primitives
 

@@ -1,6 +1,6 @@
 public import ClusterModel
 public import DockerSchema
-public import EngineAPI
+public import EnginePorts
 public import Primitives
 
 /// A node's local networks in memory, including Docker's three predefined ones, for one container: `web`.

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import DockerSchema
-public import EngineAPI
+import EngineCore
+public import EnginePorts
 import NIOCore
 public import Primitives
 

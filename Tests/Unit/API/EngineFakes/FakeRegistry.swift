@@ -1,5 +1,5 @@
 import Crypto
-public import EngineAPI
+public import EnginePorts
 import Foundation
 import NIOCore
 import Primitives

@@ -1,5 +1,5 @@
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 @Suite(.timeLimit(.minutes(5))) struct LogGrepTests {

@@ -1,8 +1,9 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
-import EngineAPI
+import EngineCore
 import EngineFakes
+import EnginePorts
 import Foundation
 import Primitives
 import Testing

@@ -1,5 +1,5 @@
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 @testable import CommandSupport

@@ -1,6 +1,6 @@
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Testing
 
 @testable import StackClient

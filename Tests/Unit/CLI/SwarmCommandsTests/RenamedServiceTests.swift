@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Primitives
 import Testing
 

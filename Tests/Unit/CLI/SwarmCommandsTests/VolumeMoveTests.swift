@@ -1,8 +1,8 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Primitives
 import Testing
 

@@ -1,7 +1,8 @@
 import ClusterModel
 import ClusterState
 import ClusterWire
-import EngineAPI
+import EngineCore
+import EnginePorts
 import Primitives
 import Testing
 

@@ -1,4 +1,5 @@
-import EngineAPI
+import EngineCore
+import EnginePorts
 import Testing
 
 @testable import NodeDaemon

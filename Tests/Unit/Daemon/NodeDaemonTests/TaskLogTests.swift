@@ -1,8 +1,10 @@
 import ClusterMessages
 import ClusterModel
 import ClusterState
+import ContainerAPI
 import DockerSchema
-import EngineAPI
+import EngineCore
+import EnginePorts
 import Primitives
 import Testing
 

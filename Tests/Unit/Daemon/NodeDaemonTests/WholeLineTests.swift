@@ -1,5 +1,5 @@
 import ClusterModel
-import EngineAPI
+import EnginePorts
 import Primitives
 import Testing
 

@@ -1,5 +1,5 @@
 import DockerSchema
-public import EngineAPI
+public import EnginePorts
 import Foundation
 public import LinuxSystem
 import Primitives

@@ -1,6 +1,7 @@
 public import ClusterModel
+import ContainerAPI
 public import DockerSchema
-public import EngineAPI
+public import EnginePorts
 import Foundation
 import Glibc
 import LinuxSystem

@@ -1,4 +1,4 @@
-import EngineAPI
+import EnginePorts
 import Foundation
 import Glibc
 import LinuxSystem

@@ -1,8 +1,9 @@
 import ClusterModel
 import ClusterState
+import ContainerAPI
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Primitives
 import Testing
 

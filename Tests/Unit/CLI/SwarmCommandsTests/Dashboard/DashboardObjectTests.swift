@@ -1,7 +1,7 @@
 import ClusterModel
 import DockerSchema
-import EngineAPI
 import EngineFakes
+import EnginePorts
 import Primitives
 import Testing
 

@@ -1,0 +1,30 @@
+package import Access
+package import ClusterState
+package import EnginePorts
+
+/// What every part of the API knows: who calls, and the cluster that it reads, writes and audits for that caller.
+package struct CallerContext: Sendable {
+    package let cluster: any ClusterPort
+    package let audit: AuditWriter
+    package let localTables: @Sendable () -> ClusterTables?
+    package let warn: @Sendable (String) -> Void
+    package var caller: Caller = .root
+    /// Set if the caller is a stored user.
+    package var grant: Grant?
+    /// Whether a manager has checked the request, and forwarded it to this node.
+    package var isForwarded: Bool = false
+    /// False for requests that a manager has forwarded, and recorded.
+    package var recordsCalls: Bool = true
+    /// The deployment that the request says it belongs to.
+    package var deploymentID: String?
+
+    package init(
+        cluster: any ClusterPort, localTables: @escaping @Sendable () -> ClusterTables?,
+        warn: @escaping @Sendable (String) -> Void
+    ) {
+        self.cluster = cluster
+        self.localTables = localTables
+        self.warn = warn
+        audit = AuditWriter(cluster)
+    }
+}
