@@ -407,7 +407,7 @@ let drivers: [Target] = [
         "ContainerAPI",
         [
             "Primitives", "ClusterModel", "ClusterState", "Access", "DockerSchema", "LinuxSystem", "EnginePorts",
-            "EngineCore", crypto, httpTypes, hummingbird, nioCore, nioPosix,
+            "EngineCore", crypto, httpTypes, hummingbird, nioCore, nioPosix, nioWebSocket,
         ]),
     module(
         "NodeAPI",

@@ -108,6 +108,8 @@ public enum EngineLimits {
     package static let execLosses = 4_096
     /// Upper bound for the bytes of one stream in all buffers between a program and its client.
     package static let bytesInTransit = 16 << 20
+    /// The largest frame that a WebSocket's client may send. The daemon holds a frame until it is complete.
+    package static let webSocketFrameBytes: Int = 4 << 20
     /// Interval between checks whether the last input of a client that has left is delivered.
     package static let lastInputPollInterval = Duration.milliseconds(50)
     /// Background processes of an exited exec may write for this many times ``execEndWait``, and this many bytes. The

@@ -1,14 +1,16 @@
 import Crypto
 import DockerSchema
+import EnginePorts
 package import NIOCore
+package import NIOWebSocket
 
-/// WebSocket framing (RFC 6455) for a hijacked connection. Sits between the network and the ``ClientEnd``, which sees
-/// only message payloads.
+/// A WebSocket (RFC 6455) on a hijacked connection. Sits between NIO's coders of frames and the ``ClientEnd``, which
+/// sees only their payloads.
 package final class WebSocketEnd: ChannelDuplexHandler {
-    package typealias InboundIn = ByteBuffer
+    package typealias InboundIn = WebSocketFrame
     package typealias InboundOut = ByteBuffer
     package typealias OutboundIn = ByteBuffer
-    package typealias OutboundOut = ByteBuffer
+    package typealias OutboundOut = WebSocketFrame
 
     private enum State {
         /// The handshake response has not been sent yet.
@@ -18,8 +20,20 @@ package final class WebSocketEnd: ChannelDuplexHandler {
         case closed
     }
 
-    private var state = State.opening
-    private var reader = WebSocketReader()
+    private var state: State = .opening
+    private var hasInputEnded: Bool = false
+    /// The context of the frames' encoder. What is written to it reaches the network without a frame.
+    private var socket: ChannelHandlerContext?
+
+    private init(_ socket: ChannelHandlerContext) { self.socket = socket }
+
+    package static func add(to pipeline: ChannelPipeline.SynchronousOperations, before client: ClientEnd) throws {
+        let encoder = WebSocketFrameEncoder()
+        let decoder = WebSocketFrameDecoder(maxFrameSize: EngineLimits.webSocketFrameBytes)
+        try pipeline.addHandler(encoder, position: .before(client))
+        try pipeline.addHandler(ByteToMessageHandler(decoder), position: .before(client))
+        try pipeline.addHandler(WebSocketEnd(try pipeline.context(handler: encoder)), position: .before(client))
+    }
 
     /// The value of `Sec-WebSocket-Accept` for a client's key.
     package static func proof(for key: String) -> String {
@@ -28,144 +42,63 @@ package final class WebSocketEnd: ChannelDuplexHandler {
         return DockerJSON.base64(Array(hash.finalize()))
     }
 
+    package func handlerRemoved(context: ChannelHandlerContext) { socket = nil }
+
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        for message in reader.read(unwrapInboundIn(data)) {
-            switch message {
-            case .content(let bytes): context.fireChannelRead(wrapInboundOut(bytes))
-            case .ping(let bytes): send(.pong, bytes, context, promise: nil)
-            case .close: context.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
-            }
+        if hasInputEnded { return }
+        let frame: WebSocketFrame = unwrapInboundIn(data)
+        guard frame.maskKey != nil, !frame.rsv1, !frame.rsv2, !frame.rsv3 else { return endInput(context) }
+        switch frame.opcode {
+        case .continuation, .text, .binary:
+            if frame.length > 0 { context.fireChannelRead(wrapInboundOut(frame.unmaskedData)) }
+        case .ping: send(.pong, frame.unmaskedData, context)
+        case .pong: break
+        default: endInput(context)
         }
     }
 
+    /// Follows the client's close frame, or a frame that no client may send.
+    private func endInput(_ context: ChannelHandlerContext) {
+        hasInputEnded = true
+        context.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+    }
+
+    /// Tells the client why its frame is refused. The ``ClientEnd`` then closes the connection.
+    package func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if let refusal = error as? NIOWebSocketError {
+            var reason = ByteBuffer()
+            reason.write(webSocketErrorCode: refusal == .invalidFrameLength ? .messageTooLarge : .protocolError)
+            send(.connectionClose, reason, context)
+        }
+        context.fireErrorCaught(error)
+    }
+
     package func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        let bytes = unwrapOutboundIn(data)
+        guard let socket else {
+            promise?.fail(ChannelError.alreadyClosed)
+            return
+        }
+        let bytes: ByteBuffer = unwrapOutboundIn(data)
         switch state {
         case .opening where bytes.readableBytes > 0:
             // After any response other than 101, the connection closes without becoming a WebSocket.
             state = bytes.readableBytesView.starts(with: "HTTP/1.1 101".utf8) ? .open : .closed
-            context.write(data, promise: promise)
-        case .open where bytes.readableBytes > 0: send(.binary, bytes, context, promise: promise)
-        case .opening, .open, .closed: context.write(data, promise: promise)
+            socket.write(data, promise: promise)
+        case .open where bytes.readableBytes > 0:
+            context.write(wrapOutboundOut(WebSocketFrame(fin: true, opcode: .binary, data: bytes)), promise: promise)
+        case .opening, .open, .closed: socket.write(data, promise: promise)
         }
     }
 
     package func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
-        if case .open = state {
-            send(.close, ByteBuffer(), context, promise: nil)
-            context.flush()
-            state = .closed
-        }
+        send(.connectionClose, ByteBuffer(), context)
         context.close(mode: mode, promise: promise)
     }
 
-    private func send(
-        _ kind: WebSocketReader.Kind, _ content: ByteBuffer, _ context: ChannelHandlerContext,
-        promise: EventLoopPromise<Void>?
-    ) {
+    /// Sends a control frame at once.
+    private func send(_ opcode: WebSocketOpcode, _ content: ByteBuffer, _ context: ChannelHandlerContext) {
         guard case .open = state else { return }
-        var header = ByteBuffer()
-        header.writeInteger(0x80 | kind.rawValue)
-        switch content.readableBytes {
-        case ..<126: header.writeInteger(UInt8(content.readableBytes))
-        case ...Int(UInt16.max):
-            header.writeInteger(UInt8(126))
-            header.writeInteger(UInt16(content.readableBytes))
-        default:
-            header.writeInteger(UInt8(127))
-            header.writeInteger(UInt64(content.readableBytes))
-        }
-        context.write(wrapOutboundOut(header), promise: nil)
-        context.write(wrapOutboundOut(content), promise: promise)
-        if kind == .pong { context.flush() }
-    }
-}
-
-/// Parses a client's frames. Payload is passed on as it arrives, however long the message is.
-struct WebSocketReader {
-    enum Kind: UInt8 {
-        case continuation = 0
-        case text = 1
-        case binary = 2
-        case close = 8
-        case ping = 9
-        case pong = 10
-    }
-
-    enum Message: Equatable {
-        case content(ByteBuffer)
-        case ping(ByteBuffer)
-        /// The client's close frame, or a protocol violation.
-        case close
-    }
-
-    private struct Frame {
-        var kind: Kind
-        var bytesLeft: UInt64
-        var mask: [UInt8]
-        var position = 0
-    }
-
-    /// Maximum payload of a control frame.
-    private static let controlBytes = 125
-    private var waiting = ByteBuffer()
-    private var frame: Frame?
-    private var isClosed = false
-
-    mutating func read(_ bytes: ByteBuffer) -> [Message] {
-        var messages: [Message] = []
-        waiting.writeImmutableBuffer(bytes)
-        while !isClosed, let message = next() {
-            if message == .close { isClosed = true }
-            if message != .content(ByteBuffer()) { messages.append(message) }
-        }
-        waiting.discardReadBytes()
-        return messages
-    }
-
-    /// nil if more input is needed.
-    private mutating func next() -> Message? {
-        if frame == nil {
-            guard let (length, found) = readHeader() else { return nil }
-            guard let found else { return .close }
-            waiting.moveReaderIndex(forwardBy: length)
-            frame = found
-        }
-        guard var frame else { return nil }
-        let isControl = frame.kind.rawValue >= Kind.close.rawValue
-        let count = Int(min(frame.bytesLeft, UInt64(waiting.readableBytes)))
-        if count == 0 || isControl, UInt64(count) < frame.bytesLeft { return nil }
-        var plain = waiting.readBytes(length: count) ?? []
-        for index in plain.indices { plain[index] ^= frame.mask[(frame.position + index) & 3] }
-        let content = ByteBuffer(bytes: plain)
-        frame.position += count
-        frame.bytesLeft -= UInt64(count)
-        self.frame = frame.bytesLeft > 0 ? frame : nil
-        switch frame.kind {
-        case .continuation, .text, .binary: return .content(content)
-        case .ping: return .ping(content)
-        case .pong: return .content(ByteBuffer())
-        case .close: return .close
-        }
-    }
-
-    /// - Returns: nil if the header is incomplete; a nil frame if it is invalid for a client.
-    private func readHeader() -> (length: Int, Frame?)? {
-        var rest = waiting
-        guard let first: UInt8 = rest.readInteger(), let second: UInt8 = rest.readInteger() else { return nil }
-        var length = UInt64(second & 0x7f)
-        if length == 126 {
-            guard let long: UInt16 = rest.readInteger() else { return nil }
-            length = UInt64(long)
-        } else if length == 127 {
-            guard let long: UInt64 = rest.readInteger() else { return nil }
-            length = long
-        }
-        guard let mask = rest.readBytes(length: 4) else { return nil }
-        let headerBytes = waiting.readableBytes - rest.readableBytes
-        guard second & 0x80 != 0, first & 0x70 == 0, let kind = Kind(rawValue: first & 0x0f),
-            kind.rawValue < Kind.close.rawValue || length <= WebSocketReader.controlBytes
-        else { return (headerBytes, nil) }
-        return (headerBytes, Frame(kind: kind, bytesLeft: length, mask: mask))
+        if opcode == .connectionClose { state = .closed }
+        context.writeAndFlush(wrapOutboundOut(WebSocketFrame(fin: true, opcode: opcode, data: content)), promise: nil)
     }
 }

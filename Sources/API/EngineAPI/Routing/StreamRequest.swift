@@ -46,7 +46,7 @@ struct StreamRequest: Sendable {
         let client = ClientEnd(eventLoop: channel.eventLoop)
         try channel.pipeline.syncOperations.addHandler(client, position: .before(encoder.handler))
         if case .attachWebSocket = route {
-            try channel.pipeline.syncOperations.addHandler(WebSocketEnd(), position: .before(client))
+            try WebSocketEnd.add(to: channel.pipeline.syncOperations, before: client)
         }
         try channel.pipeline.syncOperations.addHandler(SplitResponseHead(), position: .before(client))
         try channel.syncOptions?.setOption(.autoRead, value: false)

@@ -344,6 +344,28 @@ import Testing
         }
     }
 
+    @Test func aWebSocketFrameAboveTheLimitIsRefusedAtItsHeader() async throws {
+        try await serve { engine in
+            let client = TestClient(engine: engine)
+            var config = Docker.ContainerConfig()
+            config.Image = "web:1"
+            config.Cmd = Docker.Words(["cat"])
+            config.OpenStdin = true
+            _ = try await client.send("POST", "/containers/create?name=box", Docker.ContainerCreate(config: config))
+            _ = try await client.send("POST", "/containers/box/start")
+            let connection = try RawConnection(engine.socketPath)
+            let head: String =
+                "GET /containers/box/attach/ws?stream=1&stdin=1&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n"
+                + "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+            await connection.send(Array(head.utf8))
+            #expect(await connection.head().hasPrefix("HTTP/1.1 101"))
+            // The header of a masked binary frame of 4 MiB and one byte.
+            await connection.send([0x82, 0xff, 0, 0, 0, 0, 0, 0x40, 0, 1, 1, 2, 3, 4])
+            // A close frame with the status 1009, "message too big".
+            #expect(await connection.rest() == [0x88, 2, 0x03, 0xf1])
+        }
+    }
+
     @Test func attachWithLogsReplaysEarlierOutput() async throws {
         try await serve { engine in
             let client = TestClient(engine: engine)
