@@ -28,14 +28,14 @@ extension ContainerEdits {
 }
 
 extension ContainerEdits.Node {
-    /// - Parameter host: the node's file at ``hostPath``. It may be missing if the CDI file has a type and numbers.
+    /// - Parameter host: the node's file at ``hostPath``. Its type and numbers win, because those of /dev/nvidia-uvm
+    ///   change between boots, and the CDI file's may be another device's by now.
     fileprivate func device(like host: DeviceNode?) -> LaunchDevice? {
-        guard let isBlock = kind.map({ $0 == .block }) ?? host.map({ $0.kind == .block }),
-            let number = major ?? host?.major
+        guard let isBlock = host.map({ $0.kind == .block }) ?? kind.map({ $0 == .block }),
+            let number = host?.major ?? major
         else { return nil }
         return LaunchDevice(
-            path: path, isBlock: isBlock, major: number, minor: major == nil ? host?.minor ?? 0 : minor,
-            mode: mode ?? host?.mode ?? 0o666, user: user ?? LaunchDevice.programOwner,
-            group: group ?? LaunchDevice.programOwner)
+            path: path, isBlock: isBlock, major: number, minor: host?.minor ?? minor, mode: mode ?? host?.mode ?? 0o666,
+            user: user ?? LaunchDevice.programOwner, group: group ?? LaunchDevice.programOwner)
     }
 }

@@ -3,13 +3,12 @@ import LinuxSystem
 
 /// What a container gets with a device: the `containerEdits` of a CDI file.
 public struct ContainerEdits: Hashable, Sendable {
-    /// A device file. The node's own has what is nil, except for the owner, who is then the container's user.
+    /// A device file. Without a mode it has that of the node's own; without an owner, the container's user.
     struct Node: Hashable, Sendable {
         var path: String
         var hostPath: String
         var kind: DeviceRule.Kind?
         var major: UInt32?
-        /// Only counts with ``major``.
         var minor: UInt32
         var mode: UInt32?
         var access: DeviceRule.Access

@@ -24,6 +24,11 @@ import Testing
         #expect(part.rules == ["c 234:* rw"])
     }
 
+    @Test func theNodesNumbersReplaceThoseOfAnEarlierBoot() throws {
+        let file = Samples.file("deviceNodes: [{path: /dev/uvm, hostPath: /dev/zero, type: c, major: 508}]")
+        #expect(try found(file, "example.com/card=a").rules == ["c 1:5 rwm"])
+    }
+
     @Test(arguments: ["mounts: [{hostPath: /no/file, containerPath: /a}]", "deviceNodes: [{path: /no/file}]"])
     func aFileOfAnotherDriverNamesWhatIsMissing(edits: String) {
         let failure = #expect(throws: Failure.self) { try found(Samples.file(edits), "example.com/card=a") }
