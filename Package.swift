@@ -84,8 +84,8 @@ let subjects: KeyValuePairs<String, [String]> = [
         "CArchive", "CIsal", "CNftables", "CLibyaml", "CToml", "CZlib", "COlderGlibc", "Age", "SSHKeys", "YAMLTree",
     ],
     "Cluster": [
-        "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
-        "Access", "Deploying", "Recovering",
+        "ClusterModel", "NodeExchange", "SettingParsers", "Consensus", "ClusterMessages", "DurableLog", "ClusterState",
+        "LoopCore", "Placing", "Orchestration", "ManagerCore", "Access", "Deploying", "Recovering",
     ],
     "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
@@ -211,56 +211,84 @@ let core: [Target] = [
     tests("Primitives", ["CTestWidth"]),
     module("Dockerfile", ["Primitives"]),
     module("ClusterModel", ["Primitives"]),
-    module("TestSupport", ["Primitives", "ClusterModel"], for: .none),
-    tests("ClusterModel", ["Primitives", "TestSupport"]),
+    module("NodeExchange", ["Primitives", "ClusterModel"]),
+    module("SettingParsers", ["Primitives", "ClusterModel"]),
+    module("TestSupport", ["Primitives", "ClusterModel", "NodeExchange"], for: .none),
+    tests("ClusterModel", ["Primitives", "NodeExchange", "SettingParsers", "TestSupport"]),
     tests("Dockerfile", ["Primitives", "TestSupport"]),
     module("Consensus", ["Primitives"]),
     tests("Consensus", ["Primitives"], resources: [.copy("testdata")]),
-    module("ClusterMessages", ["Primitives", "ClusterModel", "Consensus"]),
+    module("ClusterMessages", ["Primitives", "ClusterModel", "NodeExchange", "Consensus"]),
     tests(
-        "ClusterMessages", ["Primitives", "ClusterModel", "Consensus", "TestSupport"], resources: [.copy("testdata")]),
+        "ClusterMessages",
+        ["Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "Consensus", "TestSupport"],
+        resources: [.copy("testdata")]),
     systemLibrary("CSodium"),
     module("Sealing", ["CSodium"]),
     module("DurableLog", ["Primitives", "Consensus", "Sealing", "CSodium"]),
     tests("DurableLog", ["Primitives", "Consensus", "Sealing"]),
     module("ClusterState", ["Primitives", "ClusterModel", hashTrees]),
     tests("ClusterState", ["Primitives", "ClusterModel"]),
-    module("Access", ["Primitives", "ClusterModel", "ClusterState"]),
+    module("Access", ["Primitives", "ClusterModel", "SettingParsers", "ClusterState"]),
     tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
-    module("Deploying", ["Primitives", "ClusterModel"], for: .size),
-    module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Access", "Deploying", heaps]),
-    module("Recovering", ["Primitives", "ClusterModel", "ClusterState", "Orchestration"], for: .size),
-    tests("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Deploying", "Recovering"]),
+    module("Deploying", ["Primitives", "ClusterModel", "SettingParsers"], for: .size),
+    module("LoopCore", ["Primitives", "ClusterModel", "NodeExchange", "ClusterState"]),
+    module("Placing", ["Primitives", "ClusterModel", "NodeExchange", "ClusterState", "LoopCore", heaps]),
+    module(
+        "Orchestration",
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "Consensus", "ClusterState", "LoopCore",
+            "Placing", "Access", "Deploying",
+        ]),
+    module(
+        "Recovering",
+        ["Primitives", "ClusterModel", "NodeExchange", "ClusterState", "LoopCore", "Placing", "Orchestration"],
+        for: .size),
+    tests(
+        "Orchestration",
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "Consensus", "ClusterState", "LoopCore",
+            "Placing", "Deploying", "Recovering",
+        ]),
     module(
         "ManagerCore",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            deques,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "ClusterState",
+            "LoopCore", "Placing", "Consensus", "DurableLog", "Orchestration", deques,
         ]),
-    tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
-    module("AgentCore", ["Primitives", "ClusterModel"]),
-    tests("AgentCore", ["Primitives", "ClusterModel"]),
-    module("DockerSchema", ["Primitives", "ClusterModel"], startsFast: true),
+    tests(
+        "ManagerCore",
+        ["Primitives", "ClusterModel", "NodeExchange", "ClusterState", "Placing", "Consensus", "ClusterMessages"]),
+    module("AgentCore", ["Primitives", "ClusterModel", "NodeExchange"]),
+    tests("AgentCore", ["Primitives", "ClusterModel", "NodeExchange"]),
+    module("DockerSchema", ["Primitives", "ClusterModel", "SettingParsers"], startsFast: true),
     module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .none),
     module(
         "Updating",
-        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"],
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "LoopCore", "Placing",
+            "Access", "Deploying", "Orchestration", "SourceSchema",
+        ],
         for: .size),
     tests(
         "Updating",
-        ["Primitives", "ClusterModel", "ClusterState", "Access", "Deploying", "Orchestration", "SourceSchema"]),
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "LoopCore", "Access",
+            "Deploying", "Orchestration", "SourceSchema",
+        ]),
     module(
         "Simulation",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "Deploying", "Recovering", "Updating", "ManagerCore", "AgentCore", heaps,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "ClusterState",
+            "LoopCore", "Placing", "Consensus", "DurableLog", "Orchestration", "Deploying", "Recovering", "Updating",
+            "ManagerCore", "AgentCore", heaps,
         ]),
     // These two are drivers. The simulator starts its workers with them.
     module("CLinux"),
     module("LinuxSystem", ["CLinux", "Primitives"]),
     program("simulator", ["Primitives", "LinuxSystem", "Simulation"]),
     tests(
-        "Simulation", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "simulator"],
+        "Simulation", ["Primitives", "ClusterModel", "ClusterState", "Placing", "Consensus", "simulator"],
         resources: [.copy("testdata")]),
     module("OverlayProtocol", ["Primitives", "ClusterModel", "Sealing", "CSodium"]),
     tests("OverlayProtocol", ["Primitives", "ClusterModel", "Sealing", "TestSupport"]),
@@ -321,47 +349,59 @@ let drivers: [Target] = [
         ]),
     module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema", "SourceSchema"], for: .none),
     module(
-        "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
+        "Following",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "LoopCore", "Placing", "Orchestration", "Access",
+            "SourceSchema",
+        ],
         for: .none),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
-    module("TreeSync", ["Primitives", "ClusterModel", "LinuxSystem", "CLinux", "CSodium"]),
+    module("TreeSync", ["Primitives", "ClusterModel", "NodeExchange", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .none),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
     module("ProcessKeeping", ["Primitives", "LinuxSystem"], for: .none),
-    module("DoorProxy", ["Primitives", "ClusterModel", "LinuxSystem", "ProcessKeeping", crypto, x509, asn1]),
+    module(
+        "DoorProxy",
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "LinuxSystem", "ProcessKeeping", crypto,
+            x509, asn1,
+        ]),
     systemLibrary("CNftables"),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
     // CNftables is not part of LinuxSystem, which container-init links statically: there is no static libnftables.
     module(
         "NodeNetwork",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "Telemetry", "NameService", "OverlayProtocol", "CNftables",
-            "CLinux", "FirewallRules", "ProcessKeeping", "DoorProxy", crypto,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "LinuxSystem", "Telemetry", "NameService",
+            "OverlayProtocol", "CNftables", "CLinux", "FirewallRules", "ProcessKeeping", "DoorProxy", crypto,
         ]),
     program(
         "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "NodeNetwork", "CLinux"]),
     program("names-bench", ["Primitives", "LinuxSystem"]),
     program(
         "network-node",
-        ["Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "NodeNetwork", "OverlayProtocol"]),
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "LinuxSystem", "ContainerRuntime", "NodeNetwork",
+            "OverlayProtocol",
+        ]),
     tests(
         "NodeNetwork",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "TestSupport", "network-node", "CLinux",
-            "overlay-bench", "ProcessKeeping", "DoorProxy",
+            "Primitives", "ClusterModel", "NodeExchange", "LinuxSystem", "OverlayProtocol", "TestSupport",
+            "network-node", "CLinux", "overlay-bench", "ProcessKeeping", "DoorProxy",
         ], resources: [.copy("two-nodes.py"), .copy("one-node.py"), .copy("Dataplane/pair.sh")]),
     module(
         "ClusterWire",
         [
-            "Primitives", "ClusterModel", "Consensus", "ClusterMessages", "ConnectionFaults", "Sealing", "LinuxSystem",
-            grpc, grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509, asn1, crypto,
+            "Primitives", "ClusterModel", "NodeExchange", "Consensus", "ClusterMessages", "ConnectionFaults", "Sealing",
+            "LinuxSystem", grpc, grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509, asn1, crypto,
         ]),
     tests(
         "ClusterWire",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", grpc, grpcTransport, nioCore, nioEmbedded,
-            nioPosix, x509, asn1, crypto,
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterMessages", "LinuxSystem", grpc, grpcTransport,
+            nioCore, nioEmbedded, nioPosix, x509, asn1, crypto,
         ]),
     module(
         "ACME",
@@ -373,8 +413,9 @@ let drivers: [Target] = [
     systemLibrary("CZlib"),
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
     module("ByteStreams", ["Primitives", "CZlib"]),
-    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "YAMLTree", crypto], for: .none),
-    tests("Compose", ["Primitives", "ClusterModel", "YAMLTree"]),
+    module(
+        "Compose", ["Primitives", "ClusterModel", "SettingParsers", "DockerSchema", "YAMLTree", crypto], for: .none),
+    tests("Compose", ["Primitives", "ClusterModel", "SettingParsers", "YAMLTree"]),
     module("Age", [crypto], for: .none),
     module("SSHKeys", [crypto], for: .none),
     module("SOPS", ["Primitives", "DockerSchema", "Compose", "YAMLTree", crypto], for: .none),
@@ -382,14 +423,15 @@ let drivers: [Target] = [
     module(
         "Problems",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "LinuxSystem", "DockerSchema",
-            "Following", "Updating", "Recovering", "Deploying", nioSSL, logging,
+            "Primitives", "ClusterModel", "SettingParsers", "ClusterState", "LoopCore", "Placing", "Access",
+            "Orchestration", "LinuxSystem", "DockerSchema", "Following", "Updating", "Recovering", "Deploying", nioSSL,
+            logging,
         ], for: .size),
     module(
         "EnginePorts",
         [
-            "Primitives", "Dockerfile", "ClusterModel", "ClusterState", "Access", "Recovering", "DockerSchema",
-            "Updating", "LinuxSystem", "Telemetry", "Problems", crypto, nioCore,
+            "Primitives", "Dockerfile", "ClusterModel", "NodeExchange", "ClusterState", "Access", "Recovering",
+            "DockerSchema", "Updating", "LinuxSystem", "Telemetry", "Problems", crypto, nioCore,
         ], for: .none),
     module(
         "EngineCore",
@@ -400,41 +442,43 @@ let drivers: [Target] = [
     module(
         "ImageAPI",
         [
-            "Primitives", "Dockerfile", "ClusterModel", "ClusterState", "Access", "Orchestration", "DockerSchema",
-            "LinuxSystem", "Problems", "EnginePorts", "EngineCore", crypto, httpTypes, hummingbird, nioCore,
+            "Primitives", "Dockerfile", "ClusterModel", "ClusterState", "LoopCore", "Access", "Orchestration",
+            "DockerSchema", "LinuxSystem", "Problems", "EnginePorts", "EngineCore", crypto, httpTypes, hummingbird,
+            nioCore,
         ], for: .none),
     module(
         "ContainerAPI",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Access", "DockerSchema", "LinuxSystem", "EnginePorts",
-            "EngineCore", crypto, httpTypes, hummingbird, nioCore, nioPosix, nioWebSocket,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "Access", "DockerSchema",
+            "LinuxSystem", "EnginePorts", "EngineCore", crypto, httpTypes, hummingbird, nioCore, nioPosix, nioWebSocket,
         ]),
     module(
         "NodeAPI",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "DockerSchema", "LinuxSystem",
-            "Problems", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", crypto, httpTypes, hummingbird,
+            "Primitives", "ClusterModel", "ClusterState", "Placing", "Access", "Orchestration", "DockerSchema",
+            "LinuxSystem", "Problems", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", crypto, httpTypes,
+            hummingbird,
         ], for: .none),
     module(
         "MonitorAPI",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "Recovering", "DockerSchema",
-            "LinuxSystem", "Telemetry", "Problems", "EnginePorts", "EngineCore", "ContainerAPI", httpTypes, hummingbird,
-            nioCore,
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterState", "LoopCore", "Placing", "Access",
+            "Orchestration", "Recovering", "DockerSchema", "LinuxSystem", "Telemetry", "Problems", "EnginePorts",
+            "EngineCore", "ContainerAPI", httpTypes, hummingbird, nioCore,
         ]),
     module(
         "UserAPI",
         [
-            "Primitives", "ClusterModel", "CSodium", "Sealing", "ClusterState", "Access", "Orchestration",
-            "DockerSchema", "LinuxSystem", "AccessSchema", "EnginePorts", "EngineCore", asn1, crypto, httpTypes,
-            hummingbird, nioCore, nioSSL, x509,
+            "Primitives", "ClusterModel", "CSodium", "Sealing", "ClusterState", "Access", "DockerSchema", "LinuxSystem",
+            "AccessSchema", "EnginePorts", "EngineCore", asn1, crypto, httpTypes, hummingbird, nioCore, nioSSL, x509,
         ], for: .none),
     module(
         "ClusterAPI",
         [
-            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "Recovering", "DockerSchema",
-            "SourceSchema", "Updating", "LinuxSystem", "AccessSchema", "Following", "Age", "SSHKeys", "Problems",
-            "EnginePorts", "EngineCore", "ImageAPI", crypto, httpTypes, hummingbird, nioCore, nioSSL,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "LoopCore", "Placing",
+            "Access", "Orchestration", "Recovering", "DockerSchema", "SourceSchema", "Updating", "LinuxSystem",
+            "AccessSchema", "Following", "Age", "SSHKeys", "Problems", "EnginePorts", "EngineCore", "ImageAPI", crypto,
+            httpTypes, hummingbird, nioCore, nioSSL,
         ], for: .none),
     module(
         "EngineAPI",
@@ -462,20 +506,19 @@ let drivers: [Target] = [
     .target(
         name: "EngineFakes",
         dependencies: [
-            "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EnginePorts",
-            "EngineCore", "ImageAPI", "ContainerAPI", "MonitorAPI", "EngineAPI", "Orchestration", "Problems",
-            "Recovering", crypto, nioCore, logging,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "LoopCore", "LinuxSystem",
+            "Dockerfile", "DockerSchema", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "MonitorAPI",
+            "EngineAPI", "Orchestration", "Problems", "Recovering", crypto, nioCore, logging,
         ],
         path: "Tests/Unit/API/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
-    tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
+    tests("DockerSchema", ["Primitives", "ClusterModel", "SettingParsers", "TestSupport"]),
     tests(
         "EngineAPI",
         [
             "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI", "MonitorAPI", "UserAPI", "ClusterAPI",
-            "Access", "AccessSchema", "SourceSchema",
-            "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
-            "LinuxSystem", "Problems", "Recovering", asyncHTTPClient, logging,
-            nioCore, nioEmbedded, nioHTTP1, nioPosix,
+            "Access", "AccessSchema", "SourceSchema", "Primitives", "ClusterModel", "NodeExchange", "ClusterState",
+            "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes", "LinuxSystem", "Problems", "Recovering",
+            asyncHTTPClient, logging, nioCore, nioEmbedded, nioHTTP1, nioPosix,
         ]),
 ]
 
@@ -483,41 +526,44 @@ let shells: [Target] = [
     module(
         "ManagerNode",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "ManagerCore", "ClusterWire", "LinuxSystem", "Telemetry", "ACME", "ImageStore",
-            asyncHTTPClient, deques, heaps, grpc, logging, x509,
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterMessages", "ClusterState", "Placing", "Consensus",
+            "DurableLog", "Orchestration", "ManagerCore", "ClusterWire", "LinuxSystem", "Telemetry", "ACME",
+            "ImageStore", asyncHTTPClient, deques, heaps, grpc, logging, x509,
         ]),
     tests(
         "ManagerNode",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "ManagerCore",
-            "LinuxSystem", "Orchestration", "ClusterWire", grpc,
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterMessages", "ClusterState", "Consensus", "DurableLog",
+            "ManagerCore", "LinuxSystem", "Orchestration", "ClusterWire", grpc,
         ]),
     module(
         "LogForwarding",
         [
-            "Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "DockerSchema", "ConnectionFaults",
-            "CLinux", "CArchive", logging, nioCore, nioPosix, nioSSL,
+            "Primitives", "ClusterModel", "SettingParsers", "LinuxSystem", "ContainerRuntime", "DockerSchema",
+            "ConnectionFaults", "CLinux", "CArchive", logging, nioCore, nioPosix, nioSSL,
         ]),
     module(
         "VolumeStore",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "LaunchProtocol",
-            "ContainerRuntime", "DockerSchema", "ImageStore", "CLinux", "ContainerInit", "TreeSync", logging, nioCore,
-            nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
+            "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "CLinux",
+            "ContainerInit", "TreeSync", logging, nioCore, nioPosix, nioSSL, asyncHTTPClient, nioHTTP1,
         ], for: .none),
     module(
         "TaskLogs",
-        ["Primitives", "ClusterModel", "ClusterMessages", "LinuxSystem", "ContainerRuntime", "DockerSchema", logging],
+        [
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterMessages", "LinuxSystem", "ContainerRuntime",
+            "DockerSchema", logging,
+        ],
         for: .size),
     systemLibrary("CFanotify"),
     module(
         "WorkerNode",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
-            "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
-            "TreeSync", "Restic", "LogForwarding", "ContainerFiles", "CFanotify", "VolumeStore", "TaskLogs", grpc,
-            logging,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
+            "ClusterWire", "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore",
+            "NodeNetwork", "CLinux", "TreeSync", "Restic", "LogForwarding", "ContainerFiles", "CFanotify",
+            "VolumeStore", "TaskLogs", grpc, logging,
         ], for: .none),
     module(
         "NodeProbes",
@@ -528,8 +574,9 @@ let shells: [Target] = [
     tests(
         "WorkerNode",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ContainerRuntime",
-            "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding", "VolumeStore", "TaskLogs", logging,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
+            "LinuxSystem", "ContainerRuntime", "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding",
+            "VolumeStore", "TaskLogs", logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
     module(
@@ -549,9 +596,9 @@ let shells: [Target] = [
     module(
         "StackClient",
         [
-            "Primitives", "ClusterModel", "Access", "Deploying", "LinuxSystem", "Archives", "Dockerfile", "ByteStreams",
-            "SOPS", "Compose", "DockerSchema", "AccessSchema", "SourceSchema", "SwarmClient", asyncHTTPClient, nioCore,
-            nioHTTP1, crypto,
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "Access", "Deploying", "LinuxSystem",
+            "Archives", "Dockerfile", "ByteStreams", "SOPS", "Compose", "DockerSchema", "AccessSchema", "SourceSchema",
+            "SwarmClient", asyncHTTPClient, nioCore, nioHTTP1, crypto,
         ], for: .none),
     module(
         "Operations",
@@ -563,8 +610,8 @@ let shells: [Target] = [
     module(
         "GitDeploying",
         [
-            "Primitives", "LinuxSystem", "ClusterModel", "Deploying", "DockerSchema", "AccessSchema", "SourceSchema",
-            "Dockerfile", "Compose", "SOPS", "SwarmClient", "StackClient", "Operations", crypto,
+            "Primitives", "LinuxSystem", "ClusterModel", "NodeExchange", "Deploying", "DockerSchema", "AccessSchema",
+            "SourceSchema", "Dockerfile", "Compose", "SOPS", "SwarmClient", "StackClient", "Operations", crypto,
         ], for: .none),
     module(
         "CommandSupport",
@@ -582,10 +629,10 @@ let shells: [Target] = [
     module(
         "SwarmCommands",
         [
-            "Primitives", "LinuxSystem", "ClusterModel", "ClusterState", "Access", "Deploying", "DockerSchema",
-            "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab",
-            "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport", "ContainerCommands",
-            argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
+            "Primitives", "LinuxSystem", "ClusterModel", "SettingParsers", "ClusterState", "Access", "Deploying",
+            "DockerSchema", "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck",
+            "SwarmClient", "LocalLab", "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport",
+            "ContainerCommands", argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
         ], for: .none),
     module("CToml"),
     module(
@@ -637,18 +684,18 @@ let shells: [Target] = [
         [
             "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand", "Applications",
             "Operations", "GitDeploying", "CommandSupport", "ContainerCommands", "AppCommands", "DashboardCommands",
-            "Access", "StackClient", "AccessSchema", "SourceSchema", "TestSupport",
-            "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
-            "DashboardPage", "ByteStreams", "EnginePorts", "EngineCore", "ContainerAPI", "EngineFakes", "Deploying",
-            argumentParser, nioHTTP1,
+            "Access", "StackClient", "AccessSchema", "SourceSchema", "TestSupport", "Primitives", "ClusterModel",
+            "NodeExchange", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema", "DashboardPage",
+            "ByteStreams", "EnginePorts", "EngineCore", "ContainerAPI", "EngineFakes", "Deploying", argumentParser,
+            nioHTTP1,
         ]),
     module(
         "LocalContainers",
         [
-            "Primitives", "ClusterModel", "AgentCore", "LinuxSystem", "LaunchProtocol", "ContainerRuntime",
-            "DockerSchema", "ImageStore", "NodeNetwork", "VolumeStore", "WorkerNode", "EnginePorts", "EngineCore",
-            "ContainerAPI", "TaskLogs",
-            "NodeProbes", "ContainerFiles", "Dockerfile", "ImageBuild", logging, nioPosix,
+            "Primitives", "ClusterModel", "SettingParsers", "AgentCore", "LinuxSystem", "LaunchProtocol",
+            "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "VolumeStore", "WorkerNode", "EnginePorts",
+            "EngineCore", "ContainerAPI", "TaskLogs", "NodeProbes", "ContainerFiles", "Dockerfile", "ImageBuild",
+            logging, nioPosix,
         ], for: .size),
     module(
         "LogReading",
@@ -660,24 +707,23 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Following", "Updating", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
-            "Access", "AccessSchema", "SourceSchema",
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
-            "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EnginePorts",
-            "EngineCore", "ImageAPI", "ContainerAPI", "MonitorAPI", "ClusterAPI", "EngineAPI", "BuildKitAPI",
-            "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
-            nioPosix, x509, "ProcessKeeping", "ConnectionFaults", "VolumeStore", "LocalContainers", "LogReading",
-            "TaskLogs", "NodeProbes",
+            "Following", "Updating", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL, "Access",
+            "AccessSchema", "SourceSchema", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers",
+            "ClusterMessages", "ClusterState", "Placing", "Consensus", "DurableLog", "Orchestration", "AgentCore",
+            "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles", "WorkerNode",
+            "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EnginePorts", "EngineCore",
+            "ImageAPI", "ContainerAPI", "MonitorAPI", "ClusterAPI", "EngineAPI", "BuildKitAPI", "ManagerNode",
+            "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore, nioPosix, x509,
+            "ProcessKeeping", "ConnectionFaults", "VolumeStore", "LocalContainers", "LogReading", "TaskLogs",
+            "NodeProbes",
         ], for: .none),
     tests(
         "NodeDaemon",
         [
-            "Access", "AccessSchema", "SourceSchema",
-            "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "LaunchProtocol",
-            "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterWire", "OverlayProtocol", "DockerSchema",
-            "EnginePorts", "EngineCore", "ContainerAPI", "AgentCore", "WorkerNode", "LocalContainers", "LogReading",
-            "NodeProbes", logging, x509,
+            "Access", "AccessSchema", "SourceSchema", "Primitives", "ClusterModel", "SettingParsers", "ClusterMessages",
+            "ClusterState", "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "ImageStore", "NodeNetwork",
+            "ClusterWire", "OverlayProtocol", "DockerSchema", "EnginePorts", "EngineCore", "ContainerAPI", "AgentCore",
+            "WorkerNode", "LocalContainers", "LogReading", "NodeProbes", logging, x509,
         ]),
     program(
         "swarmd",
@@ -696,8 +742,8 @@ let shells: [Target] = [
     program(
         "control-bench",
         [
-            "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ClusterWire", grpc,
-            argumentParser,
+            "Primitives", "ClusterModel", "NodeExchange", "ClusterMessages", "AgentCore", "LinuxSystem", "ClusterWire",
+            grpc, argumentParser,
         ]),
     program("raft-bench", ["Primitives", argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]

@@ -2,6 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import DockerSchema
 import NIOCore
+public import NodeExchange
 public import Recovering
 
 /// Repositories as a manager reaches them, and the nodes that back up and restore volumes. Every method throws

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 
 /// The calls about volumes between this node and others. The daemon implements it.
 public protocol ClusterVolumePort: Sendable {

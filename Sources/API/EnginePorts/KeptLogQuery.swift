@@ -1,5 +1,6 @@
 public import ClusterModel
 package import ClusterState
+public import NodeExchange
 public import Primitives
 
 /// Asks nodes for the logs of a ``KeptLogSelection``.

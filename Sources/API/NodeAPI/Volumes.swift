@@ -7,7 +7,7 @@ package import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
 import LinuxSystem
-import Orchestration
+import Placing
 import Primitives
 import Problems
 

@@ -7,7 +7,6 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
 import Primitives
 
 /// Routes for the cluster's users, an extension of Docker's API.

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import NodeExchange
 import Primitives
 import SourceSchema
 import StackClient

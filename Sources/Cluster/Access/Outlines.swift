@@ -1,4 +1,5 @@
 public import ClusterModel
+import SettingParsers
 
 /// How much of an object a caller sees.
 public enum Sight: Hashable, Sendable {

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// The first message of an agent's session.

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// A message from the source of a transfer to its target: `begin`, then any number of rounds. A round is one or more

@@ -75,7 +75,7 @@ public enum ModelLimits {
     static let canaryTime = Duration.seconds(300)
     static let canaryErrors = 0.01
     static let canaryLatency = 2.0
-    static let usersPerLogin = 100
+    public static let usersPerLogin = 100
     /// Takes about 60 ms for each request.
-    static let bcryptCost = 10
+    public static let bcryptCost = 10
 }

@@ -1,17 +1,17 @@
 import Primitives
 
 /// An action of a Go template: `{{ .Node.ID }}`, or `{{- .Node.ID -}}`, which trims the surrounding whitespace.
-struct TemplateAction {
+public struct TemplateAction {
     /// Includes the braces.
     let range: Range<String.Index>
     /// The text between the braces, trimmed.
-    let body: Substring
+    public let body: Substring
     /// The text before and after the action, without the whitespace that the action trims.
-    let before: Substring
-    let after: Substring
+    public let before: Substring
+    public let after: Substring
 
     /// Parses the first action in the text; nil if there is none or it is not closed.
-    init?(in text: Substring) {
+    public init?(in text: Substring) {
         guard let open = text.firstRange(of: "{{"), let end = TemplateAction.end(of: text[open.upperBound...]) else {
             return nil
         }
@@ -63,10 +63,10 @@ struct TemplateAction {
     }
 
     /// The body without any whitespace, which is tolerated inside a name.
-    var name: String { body.filter { !$0.isWhitespace } }
+    public var name: String { body.filter { !$0.isWhitespace } }
 
     /// The value of a string literal, or an empty string for a comment; nil for other actions.
-    var constant: String? { body.hasPrefix("/*") ? "" : TemplateAction.text(body) }
+    public var constant: String? { body.hasPrefix("/*") ? "" : TemplateAction.text(body) }
 
     /// The name of the service label in `index .Service.Labels "zone"`.
     var serviceLabel: String? {
@@ -79,7 +79,7 @@ struct TemplateAction {
     }
 
     /// Parses a quoted string literal, ignoring surrounding whitespace.
-    static func text(_ part: Substring) -> String? {
+    public static func text(_ part: Substring) -> String? {
         var part = part.stripped
         guard part.count > 1, let quote = part.first, quote == part.last, "\"`".contains(quote) else { return nil }
         part = part.dropFirst().dropLast()
@@ -123,7 +123,7 @@ extension String {
     /// Returns the string with its actions replaced.
     ///
     /// - Parameter fill: returns the replacement, or nil to keep the action.
-    func fillingPlaceholders(_ fill: (TemplateAction) -> String?) -> String {
+    public func fillingPlaceholders(_ fill: (TemplateAction) -> String?) -> String {
         var result = ""
         var rest = self[...]
         while let action = TemplateAction(in: rest) {

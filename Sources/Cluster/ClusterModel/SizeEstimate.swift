@@ -33,8 +33,4 @@ public struct SizeMeter: Sendable {
         default: change.estimatedBytes
         }
     }
-
-    public mutating func estimatedBytes(of item: AssignmentItem) -> Int {
-        if case .task(let task) = item { estimatedBytes(of: task) } else { item.estimatedBytes }
-    }
 }

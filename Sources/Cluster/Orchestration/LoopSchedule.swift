@@ -1,5 +1,8 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+public import NodeExchange
+public import Placing
 public import Primitives
 
 /// Schedules a leader's control loops: tracks which are due, the changes each has not seen, and their backoff after

@@ -3,6 +3,7 @@ import ClusterState
 import Consensus
 import LinuxSystem
 import Orchestration
+import Placing
 public import Primitives
 
 extension Manager {

@@ -1,6 +1,7 @@
-public import ClusterModel
+import ClusterModel
 public import ClusterWire
 public import GRPCCore
+public import NodeExchange
 import Synchronization
 
 /// Holds a node's manager, if any. The manager services are always registered and answer only while the slot is filled,

@@ -16,6 +16,7 @@ import ManagerNode
 import MonitorAPI
 import NodeNetwork
 import Orchestration
+import Placing
 import Primitives
 import Synchronization
 import Updating

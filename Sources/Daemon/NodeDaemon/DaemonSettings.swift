@@ -7,6 +7,7 @@ import ImageStore
 import LinuxSystem
 import LocalContainers
 public import Primitives
+import SettingParsers
 import WorkerNode
 
 /// The daemon's command-line settings.

@@ -7,7 +7,7 @@ import EngineCore
 import LinuxSystem
 import Logging
 import ManagerNode
-import Orchestration
+import Placing
 import Primitives
 import Recovering
 

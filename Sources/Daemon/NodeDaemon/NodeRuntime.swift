@@ -9,6 +9,7 @@ import LocalContainers
 import LogReading
 import Logging
 import ManagerNode
+import NodeExchange
 import NodeNetwork
 import Primitives
 import Synchronization

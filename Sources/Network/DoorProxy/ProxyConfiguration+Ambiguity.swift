@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// The rules that keep a request from avoiding a route's guards by a tunnel, or by a spelling that tasks read

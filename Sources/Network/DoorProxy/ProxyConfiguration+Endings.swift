@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 
 /// The rules that keep HAProxy from telling an HTTP/2 peer something untrue when the other side disconnects.
 ///

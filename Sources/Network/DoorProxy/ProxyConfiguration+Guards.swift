@@ -1,4 +1,5 @@
 import ClusterModel
+import SettingParsers
 
 /// The logins and limits in a route's backend.
 extension ProxyConfiguration {

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 
 /// The page for routes whose stack is in maintenance.
 ///

@@ -1,5 +1,7 @@
 import ClusterModel
+import NodeExchange
 import Primitives
+import SettingParsers
 
 /// HAProxy's configuration for a ``ProxyPlan``, with the files that it refers to.
 ///

@@ -2,6 +2,7 @@ package import ClusterModel
 import Crypto
 import Glibc
 package import LinuxSystem
+package import NodeExchange
 package import Primitives
 package import ProcessKeeping
 import Synchronization

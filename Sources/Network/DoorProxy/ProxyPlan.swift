@@ -1,5 +1,7 @@
 package import ClusterModel
+package import NodeExchange
 package import Primitives
+import SettingParsers
 
 /// The work of a node's proxy, according to the managers' orders and the tasks' endpoints.
 package struct ProxyPlan: Hashable, Sendable {

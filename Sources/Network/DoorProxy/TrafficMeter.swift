@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// Turns the counters of the proxy's servers into ``DoorTraffic``, and decides when to read them.

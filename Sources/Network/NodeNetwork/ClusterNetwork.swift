@@ -1,5 +1,6 @@
 public import ClusterModel
 public import LinuxSystem
+public import NodeExchange
 public import OverlayProtocol
 public import Primitives
 

@@ -1,5 +1,7 @@
 import ClusterModel
+import NodeExchange
 import Primitives
+import SettingParsers
 
 /// The layer 2 segment that a container interface is attached to. It determines the link names.
 enum LinkSegment: Hashable, Sendable {

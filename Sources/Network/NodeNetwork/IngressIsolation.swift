@@ -1,5 +1,7 @@
 import ClusterModel
+import NodeExchange
 import Primitives
+import SettingParsers
 
 /// The local tasks that may exchange frames only with nodes in the ingress network, and the rules that ensure it.
 ///

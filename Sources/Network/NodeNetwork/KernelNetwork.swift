@@ -3,6 +3,7 @@ import FirewallRules
 import Glibc
 import LinuxSystem
 import Primitives
+import SettingParsers
 import Synchronization
 
 /// Brings the kernel's network state to the desired state. All changes to the kernel run on the network thread.

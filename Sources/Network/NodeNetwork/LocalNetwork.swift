@@ -1,5 +1,6 @@
 public import ClusterModel
 public import Primitives
+public import SettingParsers
 
 /// A network for plain containers that exists only on this machine.
 public struct LocalNetwork: Hashable, Sendable {

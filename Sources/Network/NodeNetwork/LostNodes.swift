@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// Handles nodes that the managers consider lost. Connections to their tasks are reset only if this node cannot reach

@@ -1,5 +1,6 @@
 public import ClusterModel
 import LinuxSystem
+import NodeExchange
 public import OverlayProtocol
 public import Primitives
 

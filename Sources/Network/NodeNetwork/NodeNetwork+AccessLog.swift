@@ -1,5 +1,6 @@
 import ClusterModel
 import DoorProxy
+import NodeExchange
 import Primitives
 
 extension NodeNetwork.Part {

@@ -1,6 +1,8 @@
 public import ClusterModel
 public import LinuxSystem
+import NodeExchange
 public import Primitives
+import SettingParsers
 
 extension NodeNetwork {
     /// A running task, with a process in its container's network namespace.

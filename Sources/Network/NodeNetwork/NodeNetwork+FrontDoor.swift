@@ -2,6 +2,7 @@ public import ClusterModel
 import DoorProxy
 import Glibc
 import LinuxSystem
+public import NodeExchange
 import Primitives
 public import Telemetry
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// Applies the managers' view with this node's ``ViewAmendments``.

@@ -2,6 +2,7 @@ public import ClusterModel
 import DoorProxy
 public import LinuxSystem
 import NameService
+import NodeExchange
 public import Primitives
 public import ProcessKeeping
 

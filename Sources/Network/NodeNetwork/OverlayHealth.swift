@@ -1,5 +1,6 @@
 public import ClusterModel
 import LinuxSystem
+import NodeExchange
 import OverlayProtocol
 public import Primitives
 

@@ -1,5 +1,7 @@
 import ClusterModel
+import NodeExchange
 import Primitives
+import SettingParsers
 
 /// A published port of the node and its targets.
 struct PortTranslation: Hashable, Sendable {

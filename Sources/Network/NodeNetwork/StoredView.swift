@@ -1,5 +1,7 @@
 import ClusterModel
+import NodeExchange
 import Primitives
+import SettingParsers
 
 /// Encodes the managers' last view, which is stored so that a restarted daemon knows names and peers before a manager
 /// responds. The daemon also sends these bytes to the running network process, which may be that of an earlier release.

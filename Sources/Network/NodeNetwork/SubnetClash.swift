@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// An overlay and a local network with overlapping subnets that both have containers on this node. The node can route

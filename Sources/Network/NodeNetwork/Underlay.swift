@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// Local information about the network that carries the overlay's datagrams.

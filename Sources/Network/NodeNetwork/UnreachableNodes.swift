@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 
 /// Routes around unreachable nodes. The network process detects within a second that a node does not respond. The
 /// managers take longer, and may still reach that node.

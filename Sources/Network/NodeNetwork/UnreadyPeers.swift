@@ -1,5 +1,6 @@
 import ClusterModel
 import NameService
+import NodeExchange
 import Primitives
 
 /// Decides which tasks reach a service's unready tasks by its names. The resolver and the virtual IPs both follow it.

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// Amends the managers' view with what this node knows itself, with or without a manager.

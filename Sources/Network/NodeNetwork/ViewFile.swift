@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 
 /// The managers' last view, stored in the run directory. A node starts from it if its network process is gone too.
 ///

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 public import Primitives
 
 /// Stops the tasks of a machine that shuts down, each after those that depend on it.

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// A node's task state machine: compares the desired state from the managers with the observed state.

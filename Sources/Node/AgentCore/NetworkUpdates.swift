@@ -1,4 +1,5 @@
-public import ClusterModel
+import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// Applies the managers' network views to a node one at a time, and retries after a failure. Without the retry DNS

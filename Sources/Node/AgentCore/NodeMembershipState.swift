@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// A node's membership state: its role in Raft, the role that the managers want for it, and the transition that a

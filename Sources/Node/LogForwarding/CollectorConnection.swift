@@ -7,6 +7,7 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 import Primitives
+import SettingParsers
 
 /// An open connection to a log collector.
 protocol CollectorConnection: Sendable {

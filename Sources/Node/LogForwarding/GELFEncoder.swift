@@ -1,6 +1,7 @@
 import CArchive
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// The Graylog Extended Log Format 1.1: a JSON object, compressed and chunked when sent over UDP.
 struct GELFEncoder: LineEncoder {

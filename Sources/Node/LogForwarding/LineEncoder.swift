@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import Primitives
+import SettingParsers
 
 /// A line on its way to a collector.
 struct ForwardedLine: Hashable, Sendable {

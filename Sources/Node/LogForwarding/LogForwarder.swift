@@ -4,6 +4,7 @@ import Glibc
 import LinuxSystem
 import Logging
 import Primitives
+import SettingParsers
 import Synchronization
 
 /// Sends one container's log to a collector, in order, resuming at the saved position.

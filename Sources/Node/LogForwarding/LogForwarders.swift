@@ -1,8 +1,9 @@
-public import ClusterModel
+import ClusterModel
 public import ContainerRuntime
 import LinuxSystem
 public import Logging
 import Primitives
+public import SettingParsers
 import Synchronization
 
 /// Runs the log forwarders of this node's containers.

@@ -1,4 +1,5 @@
 package import ClusterModel
+package import NodeExchange
 package import Primitives
 
 /// The limits of the logs that outlive their containers. `docs/apps/logs.md` names them.

@@ -1,6 +1,7 @@
-package import ClusterModel
+import ClusterModel
 import Glibc
 import LinuxSystem
+package import NodeExchange
 import Primitives
 
 extension FolderInventory {

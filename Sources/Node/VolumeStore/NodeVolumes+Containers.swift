@@ -3,6 +3,7 @@ public import ClusterModel
 import LinuxSystem
 import Logging
 import Primitives
+import SettingParsers
 import Synchronization
 
 /// A container's request for a volume.

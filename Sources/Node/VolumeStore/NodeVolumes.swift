@@ -2,6 +2,7 @@ public import ClusterModel
 import LinuxSystem
 public import Logging
 import Primitives
+import SettingParsers
 package import Synchronization
 
 /// This node's volumes: plain directories, mounts of the `local` driver, and plugin volumes.

@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// Decides how to handle a request for a volume that already exists.
 enum VolumeConflict {

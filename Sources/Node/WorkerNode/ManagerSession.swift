@@ -5,6 +5,7 @@ public import ClusterWire
 import GRPCCore
 import LinuxSystem
 public import Logging
+public import NodeExchange
 import NodeNetwork
 public import Primitives
 import Synchronization

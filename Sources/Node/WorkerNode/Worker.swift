@@ -4,6 +4,7 @@ import DockerSchema
 import LaunchProtocol
 import LinuxSystem
 public import Logging
+public import NodeExchange
 import NodeNetwork
 public import Primitives
 import Synchronization

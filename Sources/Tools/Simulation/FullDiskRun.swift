@@ -1,6 +1,8 @@
 import AgentCore
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
 import Orchestration
 import Primitives
 

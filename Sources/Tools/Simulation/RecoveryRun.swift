@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Orchestration
+import Placing
 import Primitives
 import Recovering
 

@@ -1,6 +1,8 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Orchestration
+import Placing
 import Primitives
 import Recovering
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Orchestration
+import Placing
 import Primitives
 
 /// An operator scales, updates and redeploys a service whose replicas write to one named volume, while leaders change

@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// The facts about a run's volumes that ``DataChecker`` is told from.

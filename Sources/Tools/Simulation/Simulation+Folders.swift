@@ -1,7 +1,8 @@
 import AgentCore
 import ClusterModel
 import ClusterState
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 
 /// Services whose bind is created once. They come and go, and share a few folders.

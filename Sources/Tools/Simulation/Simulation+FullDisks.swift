@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 
 /// Workers' data disks that fill up. Containers still overwrite their files, but no volume, copy or refresh finds room.
 extension Simulation {

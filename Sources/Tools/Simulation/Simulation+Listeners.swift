@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Primitives
+import SettingParsers
 
 extension Simulation {
     /// Updates a service with a published port to a version that never listens, or back from it. Operators wait for the

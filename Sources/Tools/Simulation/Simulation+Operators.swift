@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import ClusterState
 import Orchestration
+import Placing
 import Primitives
 
 /// Operator actions on services and nodes, and checks of their expected results.

@@ -1,7 +1,7 @@
 import AgentCore
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// Services in the network namespaces of others, their operators, and the checks of their containers.

@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 
 /// Disks that go back to a snapshot of a volume, or of its standby copy.
 extension Simulation {

@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// Services with a volume for each replica, and tasks with several mounts: their operators, and the checks of their starts.

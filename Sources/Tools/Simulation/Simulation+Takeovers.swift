@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// Faults that hit a running database once its standby copy is complete, and outlast its lease. No operator steps in.

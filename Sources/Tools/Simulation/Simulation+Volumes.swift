@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// Volumes with content, and the operators who deploy and move them.

@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import Consensus
-import Orchestration
+import Placing
 import Primitives
 
 /// The facts that explain waits, besides those on the workers' disks.

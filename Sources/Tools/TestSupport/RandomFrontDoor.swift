@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 import Primitives
 
 extension RandomObjects {

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// Generates random valid objects of every kind. The same seed gives the same objects.

@@ -4,6 +4,7 @@ import ClusterModel
 import ClusterWire
 import GRPCCore
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Synchronization
 

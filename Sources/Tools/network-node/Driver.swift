@@ -1,5 +1,6 @@
 import ClusterModel
 import Glibc
+import NodeExchange
 import NodeNetwork
 import OverlayProtocol
 import Primitives

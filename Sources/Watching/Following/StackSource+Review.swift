@@ -1,5 +1,4 @@
 public import ClusterModel
-import Orchestration
 public import Primitives
 public import SourceSchema
 

@@ -1,6 +1,7 @@
 import ClusterModel
 public import ClusterState
 import Deploying
+import NodeExchange
 import Orchestration
 public import Primitives
 public import SourceSchema

@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Orchestration
 import Primitives
 
 /// The regular check, and the messages about the answers of registries.

@@ -1,6 +1,8 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Orchestration
+import Placing
 import Primitives
 
 /// The steps of a run, up to the deployment of its next image.

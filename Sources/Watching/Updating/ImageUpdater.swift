@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+public import NodeExchange
 public import Primitives
 
 /// A message for the receivers of notifications. Viewers may read its texts.

@@ -1,6 +1,7 @@
 public import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
 import Orchestration
 import Primitives
 

@@ -4,6 +4,7 @@ import ClusterState
 import Deploying
 import Orchestration
 import Primitives
+import SettingParsers
 
 /// Makes the transactions that begin, skip and settle the update of one image in a run.
 struct RunDraft {

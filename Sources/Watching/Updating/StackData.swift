@@ -1,6 +1,8 @@
 import ClusterModel
 public import ClusterState
+import NodeExchange
 import Orchestration
+import Placing
 import Primitives
 
 extension RunDraft {

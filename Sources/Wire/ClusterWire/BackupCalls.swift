@@ -1,6 +1,7 @@
 public import ClusterMessages
 public import ClusterModel
 public import GRPCCore
+public import NodeExchange
 public import Primitives
 
 // From a manager to a volume's node. The node abandons the work when the call ends.

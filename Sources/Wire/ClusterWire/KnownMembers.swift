@@ -1,4 +1,5 @@
-public import ClusterModel
+import ClusterModel
+public import NodeExchange
 
 /// Membership as known to a node without the cluster state, from the managers' messages in its sessions.
 public struct KnownMembers: Sendable {

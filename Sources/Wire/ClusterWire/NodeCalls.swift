@@ -2,6 +2,7 @@ public import ClusterMessages
 public import ClusterModel
 public import Consensus
 public import GRPCCore
+public import NodeExchange
 public import Primitives
 internal import Synchronization
 public import X509

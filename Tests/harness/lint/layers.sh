@@ -3,7 +3,7 @@
 # Also checks that the folders of Sources depend on each other in one direction.
 set -u
 cd "$(dirname "$0")/../../.."
-pure="Primitives FirewallRules HostCheck ImageContents Dockerfile ClusterModel ClusterMessages Consensus Sealing DurableLog ClusterState Orchestration ManagerCore Access Deploying Recovering SourceSchema Following Updating AgentCore Simulation OverlayProtocol NameService"
+pure="Primitives FirewallRules HostCheck ImageContents Dockerfile ClusterModel NodeExchange SettingParsers ClusterMessages Consensus Sealing DurableLog ClusterState LoopCore Placing Orchestration ManagerCore Access Deploying Recovering SourceSchema Following Updating AgentCore Simulation OverlayProtocol NameService"
 allowed="$pure DequeModule HashTreeCollections HeapModule OrderedCollections CSodium"
 # Matches an import, including attributes and access level.
 import='^ *(@[A-Za-z_]+(\([^)]*\))? +)*([a-z]+ +)?import +'

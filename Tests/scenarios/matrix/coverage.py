@@ -41,8 +41,9 @@ def model() -> tuple[set[str], set[str]]:
             (values if is_setting else holders).add(f"{message}.{field}")
             if is_holder:
                 pending.append(field_type)
-    for path in (ROOT / "Sources/Cluster/ClusterModel").rglob("*.swift"):
-        values |= set(re.findall(r'"(swarm\.[\w-]+(?:\.[\w-]+)*)', path.read_text()))
+    for module in ("ClusterModel", "SettingParsers"):
+        for path in (ROOT / "Sources/Cluster" / module).rglob("*.swift"):
+            values |= set(re.findall(r'"(swarm\.[\w-]+(?:\.[\w-]+)*)', path.read_text()))
     return values, holders
 
 

@@ -3,7 +3,6 @@ import DockerSchema
 import EngineCore
 import EnginePorts
 import HummingbirdCore
-import Orchestration
 import Primitives
 import Problems
 import Recovering

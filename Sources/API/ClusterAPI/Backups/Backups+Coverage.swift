@@ -6,7 +6,8 @@ import EnginePorts
 import HTTPTypes
 import HummingbirdCore
 import LinuxSystem
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 import Problems
 import Recovering

@@ -5,7 +5,6 @@ import EngineCore
 import EnginePorts
 import HTTPTypes
 import HummingbirdCore
-import Orchestration
 import Primitives
 import Recovering
 

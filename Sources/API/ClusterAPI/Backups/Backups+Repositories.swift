@@ -6,7 +6,6 @@ import EngineCore
 import EnginePorts
 import HTTPTypes
 import HummingbirdCore
-import Orchestration
 import Primitives
 import Problems
 import Recovering

@@ -4,7 +4,7 @@ import DockerSchema
 import EngineCore
 import EnginePorts
 import HummingbirdCore
-import Orchestration
+import Placing
 import Primitives
 import Problems
 import Recovering

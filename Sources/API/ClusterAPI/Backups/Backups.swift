@@ -6,7 +6,8 @@ import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
 import NIOCore
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 import Problems
 import Recovering

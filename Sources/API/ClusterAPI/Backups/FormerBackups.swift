@@ -4,7 +4,6 @@ import DockerSchema
 import EngineCore
 import EnginePorts
 import LinuxSystem
-import Orchestration
 import Primitives
 import Recovering
 

@@ -2,6 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import DockerSchema
 import Orchestration
+import Placing
 import Primitives
 import Recovering
 

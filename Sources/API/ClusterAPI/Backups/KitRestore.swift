@@ -7,7 +7,7 @@ import HTTPTypes
 import HummingbirdCore
 import LinuxSystem
 import NIOCore
-import Orchestration
+import Placing
 import Primitives
 import Recovering
 

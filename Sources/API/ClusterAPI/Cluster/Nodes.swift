@@ -6,6 +6,7 @@ import EnginePorts
 package import HummingbirdCore
 import LinuxSystem
 import Orchestration
+import Placing
 import Primitives
 
 extension ClusterModel.Node: UpdatableKind {

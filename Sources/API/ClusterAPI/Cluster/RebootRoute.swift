@@ -6,7 +6,9 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
+import LoopCore
 import Orchestration
+import Placing
 import Primitives
 import Problems
 

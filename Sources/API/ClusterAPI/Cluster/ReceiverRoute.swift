@@ -4,7 +4,6 @@ import DockerSchema
 package import EngineCore
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
 import Primitives
 package import Problems
 import Recovering

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineCore
+import LoopCore
 import Orchestration
 import Primitives
 

@@ -1,8 +1,8 @@
 import ClusterModel
 import DockerSchema
 import EnginePorts
+import LoopCore
 import NIOSSL
-import Orchestration
 import Primitives
 
 private func refusal(_ field: String, _ text: String) -> Failure { Failure(.invalidArgument, "\(field): \(text)") }

@@ -1,4 +1,5 @@
 import ClusterModel
+import SettingParsers
 
 extension ServiceChanges {
     /// Keeps `x-egress` and `x-allow` through the deployment of a client that drops these keys. A limit on processes

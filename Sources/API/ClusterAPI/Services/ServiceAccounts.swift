@@ -4,7 +4,7 @@ import DockerSchema
 import EngineCore
 import EnginePorts
 import ImageAPI
-import Orchestration
+import LoopCore
 import Primitives
 
 /// Chooses the account that a spec stores. Nodes of every version send it to the registry of that spec's image, so it

@@ -1,6 +1,5 @@
 import ClusterModel
 import DockerSchema
-import Orchestration
 import Primitives
 
 extension ServiceChanges {

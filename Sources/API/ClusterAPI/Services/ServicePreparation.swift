@@ -6,6 +6,7 @@ import EngineCore
 import EnginePorts
 import ImageAPI
 import Orchestration
+import Placing
 import Primitives
 import Problems
 

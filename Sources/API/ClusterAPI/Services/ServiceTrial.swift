@@ -6,6 +6,7 @@ import EngineCore
 import EnginePorts
 import HummingbirdCore
 import Orchestration
+import Placing
 import Primitives
 
 extension ClusterAPI {

@@ -8,6 +8,7 @@ package import HTTPTypes
 package import HummingbirdCore
 import ImageAPI
 import Orchestration
+import Placing
 import Primitives
 
 /// Service routes besides those of ``ObjectKind``.

@@ -7,7 +7,6 @@ import EnginePorts
 import Following
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
 import Primitives
 import SourceSchema
 

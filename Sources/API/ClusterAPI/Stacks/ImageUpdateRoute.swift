@@ -5,7 +5,6 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
 import Primitives
 import Recovering
 import SourceSchema

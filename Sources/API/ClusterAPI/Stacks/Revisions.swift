@@ -9,6 +9,7 @@ package import HTTPTypes
 package import HummingbirdCore
 import NIOCore
 import Orchestration
+import Placing
 import Primitives
 import Problems
 

@@ -5,6 +5,7 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
+import LoopCore
 import Orchestration
 import Primitives
 

@@ -3,7 +3,8 @@ import ClusterState
 import EngineCore
 import EnginePorts
 import LinuxSystem
-import Orchestration
+import Placing
+import Primitives
 
 extension ClusterAPI {
     /// How long the removal of a node waits for its tasks to end and for their last writes to be copied.

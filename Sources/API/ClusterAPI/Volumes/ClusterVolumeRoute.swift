@@ -6,7 +6,8 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 import Problems
 import Recovering

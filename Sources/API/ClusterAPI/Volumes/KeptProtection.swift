@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineCore
-import Orchestration
+import Placing
 import Primitives
 
 /// Keeps the protection of a stack's volumes through requests that cannot state it: `docker stack deploy` drops

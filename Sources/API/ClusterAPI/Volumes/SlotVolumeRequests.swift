@@ -5,7 +5,8 @@ import DockerSchema
 import EngineCore
 import EnginePorts
 import HummingbirdCore
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 import Problems
 

@@ -6,7 +6,8 @@ import EngineCore
 import EnginePorts
 import HTTPTypes
 import HummingbirdCore
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 
 extension ClusterAPI {

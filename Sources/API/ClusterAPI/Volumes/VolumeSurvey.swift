@@ -1,6 +1,7 @@
 import ClusterModel
 import EnginePorts
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Problems
 

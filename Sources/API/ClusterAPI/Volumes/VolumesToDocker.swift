@@ -2,7 +2,9 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EnginePorts
-import Orchestration
+import LoopCore
+import NodeExchange
+import Placing
 import Primitives
 import Problems
 

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineCore
-import Orchestration
+import Placing
 import Primitives
 import Problems
 

@@ -5,7 +5,9 @@ package import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
 import NIOCore
+import NodeExchange
 package import Primitives
+import SettingParsers
 
 extension ContainerAPI {
     func containerLogs(_ name: String, _ exchange: Exchange) async throws -> Response {

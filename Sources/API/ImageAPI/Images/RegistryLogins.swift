@@ -5,7 +5,6 @@ package import EngineCore
 package import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
-import Orchestration
 import Primitives
 
 /// Routes for the cluster's registry logins, an extension of Docker's API.

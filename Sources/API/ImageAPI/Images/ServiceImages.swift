@@ -1,8 +1,10 @@
 import Access
 package import ClusterModel
 import ClusterState
+import DockerSchema
 package import EngineCore
 import EnginePorts
+import LoopCore
 import Orchestration
 import Primitives
 

@@ -4,7 +4,9 @@ package import ClusterState
 package import DockerSchema
 import EngineCore
 import EnginePorts
+import LoopCore
 import Orchestration
+import Placing
 import Primitives
 import Problems
 import Recovering

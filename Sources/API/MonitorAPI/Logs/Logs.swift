@@ -7,6 +7,7 @@ import EngineCore
 import EnginePorts
 import HTTPTypes
 import HummingbirdCore
+import NodeExchange
 import Primitives
 
 extension MonitorAPI {

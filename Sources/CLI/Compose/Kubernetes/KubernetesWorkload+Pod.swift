@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 extension KubernetesWorkload {
     mutating func takePod() -> ManifestValue {

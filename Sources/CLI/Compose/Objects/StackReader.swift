@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// Reads a whole file: first the objects that services refer to, then the services.
 struct StackReader {

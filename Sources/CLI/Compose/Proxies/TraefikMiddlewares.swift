@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// The combined effect of a Traefik router's middlewares.
 struct TraefikMiddlewares {

@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SettingParsers
 
 extension ServiceReader {
     /// - Returns: false if the key is not a scalar setting of the container.

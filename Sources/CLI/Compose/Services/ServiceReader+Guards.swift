@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// `x-egress` and the `x-allow` of ports, which become container labels.
 extension ServiceReader {

@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SettingParsers
 
 extension HTTPRoute.Key {
     var composeKey: String { String(rawValue.map { $0 == "-" ? "_" : $0 }) }

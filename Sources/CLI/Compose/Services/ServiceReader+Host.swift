@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SettingParsers
 
 /// Settings for the containers' access to their host, and lifecycle hooks.
 ///

@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 /// `x-readiness`: when a task receives traffic. Docker's client drops extension keys, so it is translated into labels,
 /// which work with both clients.

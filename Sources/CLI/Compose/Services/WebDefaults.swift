@@ -1,4 +1,5 @@
 import ClusterModel
+import SettingParsers
 
 /// The settings with which a broken release of a web service gets no requests, and replicas stay apart.
 ///

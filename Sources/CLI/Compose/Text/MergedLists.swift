@@ -1,4 +1,5 @@
 import ClusterModel
+import SettingParsers
 
 /// Appends a later list to an earlier one. An item replaces an earlier item for the same port, container path, file or
 /// subnet.

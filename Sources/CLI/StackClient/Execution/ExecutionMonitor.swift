@@ -3,6 +3,7 @@ import Compose
 import Deploying
 import DockerSchema
 import Primitives
+import SettingParsers
 package import SwarmClient
 
 /// Prints the events and the waits of an execution, and explains its failure.

@@ -2,6 +2,7 @@ import ClusterModel
 package import Compose
 import DockerSchema
 import Primitives
+import SettingParsers
 package import SwarmClient
 
 extension EngineClient {

@@ -4,6 +4,7 @@ package import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import NodeExchange
 package import SwarmClient
 
 extension DataFolders {

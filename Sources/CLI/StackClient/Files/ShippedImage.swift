@@ -4,6 +4,7 @@ import Compose
 import Crypto
 import FoundationEssentials
 import Glibc
+import NodeExchange
 import Primitives
 import SOPS
 import SourceSchema

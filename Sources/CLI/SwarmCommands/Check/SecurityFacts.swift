@@ -6,6 +6,7 @@ import DockerSchema
 import HostCheck
 import Operations
 import Primitives
+import SettingParsers
 import SwarmClient
 
 struct SecurityFinding: CheckFinding {

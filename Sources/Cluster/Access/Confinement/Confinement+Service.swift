@@ -1,6 +1,7 @@
 public import ClusterModel
 import ClusterState
 import Primitives
+import SettingParsers
 
 extension Confinement {
     private static let decidedRouteKeys: Set<HTTPRoute.Key> = [

@@ -143,6 +143,9 @@ extension ServiceSpec {
         for index in spec.task.networks.indices { spec.task.networks[index].address = nil }
         return spec
     }
+
+    /// The names in `depends_on` as written; resolve them with ``namesakes(of:)``.
+    public var dependencyKeys: [Substring] { labels[ServiceSpec.dependenciesLabel]?.split(separator: ",") ?? [] }
 }
 
 extension DeploymentPlan: StructMessage {

@@ -1,5 +1,3 @@
-import Primitives
-
 /// The request that a new task without a readiness probe must answer with a status below 500 before it gets clients.
 ///
 /// It is a label of the container, so it reaches the nodes with the task.
@@ -49,5 +47,12 @@ extension ContainerSpec {
     /// Nil if a readiness probe takes its place.
     public var firstAnswer: FirstAnswer? {
         readiness == nil ? labels[FirstAnswer.label].flatMap { FirstAnswer($0) } : nil
+    }
+}
+
+extension Readiness.HTTP {
+    /// A host name of the route to the probe's port, or else of the first route.
+    public func host(among routes: [HTTPRoute]) -> String? {
+        (routes.first { $0.port == port } ?? routes.first).map { FirstAnswer($0).host }
     }
 }

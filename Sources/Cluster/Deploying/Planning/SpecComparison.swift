@@ -1,5 +1,6 @@
 public import ClusterModel
 import Primitives
+import SettingParsers
 
 /// Decides whether a service already is as the files describe it.
 public struct SpecComparison {

@@ -1,5 +1,6 @@
 import ClusterModel
 public import Primitives
+import SettingParsers
 
 /// Goes on watching a new command that the managers have accepted as a repair, because it listens nowhere. It may be a
 /// slow server, which then opens the wrong address or crashes.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import Primitives
+import SettingParsers
 
 /// Decides whether the services of a deployment, rollback or restore have converged. A client that waits asks it after each
 /// poll, and the leader does for a deployment without a client.

@@ -1,7 +1,11 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
 import Orchestration
+import Placing
 import Primitives
+import SettingParsers
 
 /// Assignments specific to one node: its tasks with their secrets, configs and networks, the networks of its plain
 /// containers, the orders for its volumes, and its part of the front door.

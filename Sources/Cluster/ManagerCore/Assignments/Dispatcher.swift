@@ -1,5 +1,7 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+public import NodeExchange
 import Orchestration
 public import Primitives
 

@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
 import Orchestration
 import Primitives
 

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// An item with the size and digest of its encoding, which are computed once for all its recipients.

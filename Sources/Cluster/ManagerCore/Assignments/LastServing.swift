@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Primitives
 
 /// Handles stopping tasks whose service has no other serving task.

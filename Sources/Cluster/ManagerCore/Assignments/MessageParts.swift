@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 
 /// Splits updates and removals into messages, sorted by key so that a task's dependencies precede the task.
 struct MessageParts {

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 
 /// The endpoints of each network, keyed by their owner. All nodes in a network receive the same ones.
 struct NetworkMembers<Owner: Hashable & Comparable & Sendable>: Sendable {

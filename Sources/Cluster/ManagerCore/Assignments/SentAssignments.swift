@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 
 /// A node's ``OwnAssignments`` as last sent. Tasks are kept as digests, since copies would double the leader's memory.
 struct SentAssignments: Sendable {

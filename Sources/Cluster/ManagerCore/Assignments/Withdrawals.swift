@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Primitives
 
 /// Delays the stop of serving tasks until no node routes clients to them any more.

@@ -1,6 +1,8 @@
 public import ClusterModel
 public import ClusterState
+public import NodeExchange
 public import Orchestration
+import Placing
 public import Primitives
 
 /// The leader's work: runs the control loops and the agent sessions.

@@ -2,7 +2,7 @@ import ClusterMessages
 import ClusterModel
 public import ClusterState
 public import Consensus
-import Orchestration
+import LoopCore
 public import Primitives
 
 /// A manager's Raft member, with its pending proposals and reads and the snapshots of its state.

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// The addresses of one network to which a node may still forward, so that no other service gets them.

@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Allocates subnets to networks, ingress addresses to nodes, published ports and virtual IPs to services, and
@@ -86,7 +88,7 @@ public struct AllocationLoop: CachingLoop {
         return records
     }
 
-    func contradiction(to tables: ClusterTables) -> String? { holdings.contradiction(to: tables) }
+    public func contradiction(to tables: ClusterTables) -> String? { holdings.contradiction(to: tables) }
 
     /// The tasks without addresses, in no particular order.
     func waitingTasks(_ tables: ClusterTables) -> [ClusterTask] { waiting.compactMap { tables.tasks[$0] } }

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 
 extension AllocationLoop {
     /// Takes a service's static address away from its tasks on down nodes, so that the replacement gets it immediately.

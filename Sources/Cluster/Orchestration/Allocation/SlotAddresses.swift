@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// The addresses of sticky slots during one run of ``AllocationLoop``.

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Placing
 import Primitives
 
 /// The addresses and published ports of all tasks, updated incrementally. Scanning for them would dominate each

@@ -1,4 +1,5 @@
 import ClusterModel
+import LoopCore
 
 /// The recommended number of replicas for a service's current resource usage.
 struct AutoscaleRecommendation: Hashable, Sendable {

@@ -1,5 +1,7 @@
 public import ClusterModel
 public import ClusterState
+public import LoopCore
+public import NodeExchange
 public import Primitives
 
 /// Adjusts the replicas of autoscaled services to their tasks' resource usage and their requests.
@@ -36,7 +38,7 @@ public struct AutoscalingLoop: TrafficLoop {
         }
     }
 
-    mutating func take(_ report: DoorTraffic, of node: NodeID, at now: Timestamp) {
+    public mutating func take(_ report: DoorTraffic, of node: NodeID, at now: Timestamp) {
         traffic.take(report, of: node, at: now)
     }
 

@@ -2,6 +2,8 @@ import Access
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
+import Placing
 public import Primitives
 
 extension ClusterTables {
@@ -91,6 +93,9 @@ extension ClusterTables {
         if let failure { return (.paused, "the job has failed for good: \(failure)") }
         return progress.complete == 0 ? (.completed, "the job has nothing to do") : nil
     }
+
+    /// Why the service is not up at this moment, for clients that do not watch it; nil if it is.
+    public func glance(at service: Service) -> String? { RestoreWatch.glance(at: facts(of: service, for: .blank)) }
 }
 
 extension TaskFacts {

@@ -1,7 +1,10 @@
 public import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
+import Placing
 import Primitives
+import SettingParsers
 
 /// Reads from the tasks of a service with writable data how far its present version has come.
 struct DataService {

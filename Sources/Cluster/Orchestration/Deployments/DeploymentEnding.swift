@@ -1,6 +1,8 @@
 public import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
+import Placing
 public import Primitives
 
 /// The shell of the ``DeploymentMachine/Ending``, for a deployment whose client has detached or is gone, and whose plan

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+public import LoopCore
 public import Primitives
 
 /// Executes the plans of deployments, ends those whose client has detached or is gone, and trims their history.
@@ -21,7 +22,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
         var watch: UnattendedWatch?
     }
 
-    var steadySince = Timestamp.zero
+    public var steadySince = Timestamp.zero
     private let validate: Validation
     private var attended: [DeploymentID: Attention] = [:]
     /// Nil while there is no deployment.

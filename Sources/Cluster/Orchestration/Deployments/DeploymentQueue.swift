@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
 public import Primitives
 
 /// Decides which deployment of a stack may write its services. Pure; the API proposes the changes.

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import Placing
 public import Primitives
 
 /// The target of a deployment's rollback: the stack as it is, without the deployment's own changes. Pure.

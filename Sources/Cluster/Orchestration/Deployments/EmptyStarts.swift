@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 extension StoredDeployment {

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
 import Primitives
 
 /// Decides which services the rollback of a deployment leaves alone or takes forward again, so that it harms no data.

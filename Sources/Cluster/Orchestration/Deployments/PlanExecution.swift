@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
 import Primitives
 
 /// The shell of the ``DeploymentMachine``: the next transaction of a deployment's plan.

@@ -1,17 +1,10 @@
 import Access
 public import ClusterModel
-public import ClusterState
+import ClusterState
+import LoopCore
 public import Primitives
 
 extension ClusterTables {
-    /// Nil until the whole plan is stored, and after it was deleted.
-    public func plan(of deployment: StoredDeployment) -> DeploymentPlan? {
-        let parts = deployment.hasPlan ? revisions(of: .deployment(deployment.id)).compactMap(\.plan) : []
-        guard var plan = parts.first else { return nil }
-        plan.services = parts.flatMap(\.services)
-        return plan
-    }
-
     func planRemovals(of id: DeploymentID) -> [Change] {
         revisions(of: .deployment(id)).map { .delete(.revision($0.id), version: nil) }
     }

@@ -1,6 +1,7 @@
 package import ClusterModel
 package import ClusterState
 import Deploying
+import LoopCore
 package import Primitives
 
 /// The leader's shell of the ``StackWatch``, for a deployment without a client. A new leader begins a new watch.

@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
 import Primitives
 
 /// The entry nodes' reports of the last ``OrchestrationLimits/trafficWindow``.

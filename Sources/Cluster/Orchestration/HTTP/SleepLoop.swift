@@ -1,5 +1,8 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
+import Placing
 import Primitives
 
 /// Puts services to sleep that have had no request for their ``Sleep`` time, and wakes them at the next one.

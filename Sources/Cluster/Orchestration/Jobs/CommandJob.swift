@@ -1,6 +1,8 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
+import Placing
 public import Primitives
 
 /// Makes the job for a command in a new container of a service. See ``CommandLease``.

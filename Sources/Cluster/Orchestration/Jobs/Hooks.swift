@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// A deployment's hook starts at most once. Its task is told to run only after its node has prepared it. Until then

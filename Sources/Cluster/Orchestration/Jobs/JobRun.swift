@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// One run of a job, derived from its tasks with the same `serviceVersion`.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+public import LoopCore
 public import Primitives
 
 /// Starts scheduled jobs, drives each run to completion, and removes the jobs of abandoned commands.
@@ -13,7 +14,7 @@ public struct JobsLoop: ControlLoop, FencingLoop {
     private var underWay: [ServiceID: Set<UInt64>] = [:]
     /// The last renewal of each command, and when this leader first saw it. No other clock counts.
     private var renewals: [ServiceID: (count: UInt64, seenAt: Timestamp)] = [:]
-    var steadySince = Timestamp.zero
+    public var steadySince = Timestamp.zero
     private let zones: TimeZones
 
     public init(zones: @escaping TimeZones) { self.zones = zones }

@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// One pass over the tasks of a drained node. Each keeps running until its successor is ready to start or, with
@@ -151,12 +153,5 @@ extension ClusterTask {
     fileprivate var startOfHandover: Timestamp {
         let isLate = meta.updatedAt > meta.createdAt + OrchestrationLimits.drainHandoverTimeout
         return isLate && !isUnassigned && !awaitsPredecessor ? meta.updatedAt : meta.createdAt
-    }
-}
-
-extension ClusterTables {
-    /// Whether `other` takes over from `task`. If `other` is leaving its node too, only if it is the newer one.
-    func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
-        !isLeaving(other) || other.creationOrder > task.creationOrder
     }
 }

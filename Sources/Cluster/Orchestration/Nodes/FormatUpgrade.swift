@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
 public import Primitives
 
 /// The rules for a cluster whose nodes run different versions. Check them when proposing, never when applying, which must

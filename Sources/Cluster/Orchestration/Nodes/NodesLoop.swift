@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Stops tasks on nodes that are down, drained, removed or no longer fit, and orphans tasks that will never report.
@@ -195,20 +197,5 @@ public struct NodesLoop: HandoverLoop {
     private static func mustLeave(_ task: ClusterTask, _ placement: Placement?, _ node: Node) -> Bool {
         if node.status.state == .down || node.spec.availability == .drain { return true }
         return !node.satisfies(task.spec.placement) && !(placement.map(node.satisfies) ?? false)
-    }
-}
-
-extension Node {
-    /// Whether the node keeps the tasks whose placement it satisfies.
-    var isInService: Bool { status.state != .down && spec.availability != .drain }
-}
-
-extension ClusterTask {
-    /// Gives up waiting for the report of the task's end.
-    mutating func orphan(_ why: String, at now: Timestamp) {
-        status.state = .orphaned
-        status.timestamp = now
-        status.message = "orphaned: \(why)"
-        status.isServing = false
     }
 }

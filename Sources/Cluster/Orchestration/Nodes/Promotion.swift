@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
 
 extension ClusterTables {
     /// The confined services that would stop if this worker became a manager: their volumes are on it, or no other

@@ -1,5 +1,7 @@
 public import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 public import Primitives
 
 /// The round trips through the overlay that handovers wait for.

@@ -1,11 +1,8 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+import Placing
 public import Primitives
-
-extension Node {
-    /// Whether the node has announced its shutdown, and serves until its tasks are replaced. It takes no new ones.
-    public var isHandingOver: Bool { status.state == .ready && status.statedCause?.name == NodeCause.shutDown.rawValue }
-}
 
 /// Replaces the serving tasks of a machine that shuts down, each before it stops.
 ///

@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Deletes tasks: those of removed services once they have ended, those that never reached an agent, and ended ones

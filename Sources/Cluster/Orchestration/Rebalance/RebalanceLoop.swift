@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Moves tasks to the nodes where a new deployment would place them: on request, and for services with automatic

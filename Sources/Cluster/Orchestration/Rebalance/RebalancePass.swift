@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// One step of a service's rebalance. Uses the parallelism, order and delays of its update configuration.

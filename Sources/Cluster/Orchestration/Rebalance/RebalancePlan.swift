@@ -1,5 +1,7 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+import Placing
 public import Primitives
 
 /// The tasks of a service that a new deployment would place elsewhere, limited to moves for which there is room now.

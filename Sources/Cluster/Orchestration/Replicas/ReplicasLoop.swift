@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Keeps a service at its desired number of slots: creates a task for each missing slot, and removes the tasks of
@@ -114,7 +116,7 @@ public struct ReplicasLoop: CachingLoop {
         return true
     }
 
-    func contradiction(to tables: ClusterTables) -> String? {
+    public func contradiction(to tables: ClusterTables) -> String? {
         let stale = complete.filter { id, known in
             let active = Dictionary(grouping: tables.activeTasks(of: id), by: \.slot)
             return active.keys.sorted() != known.slots

@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// Keeps a replica from starting, for a limited time, while a service in its `depends_on` returns from a machine's

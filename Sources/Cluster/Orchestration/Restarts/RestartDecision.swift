@@ -1,4 +1,5 @@
 import ClusterModel
+import LoopCore
 import Primitives
 
 /// The restart policy's decision for a task that ended by itself.

@@ -1,5 +1,7 @@
 import ClusterModel
 public import ClusterState
+public import LoopCore
+import Placing
 public import Primitives
 
 /// Replaces tasks that ended by themselves according to their restart policy, and starts prepared tasks once their
@@ -43,7 +45,7 @@ public struct RestartsLoop: CachingLoop {
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
     }
 
-    func contradiction(to tables: ClusterTables) -> String? {
+    public func contradiction(to tables: ClusterTables) -> String? {
         let missing = tables.activeTasks.first { $0.awaitsRestartsLoop && !agenda.isOpen(TaskSlot(of: $0)) }
         return missing.map { "task \($0.id) is neither replaced nor started" }
     }

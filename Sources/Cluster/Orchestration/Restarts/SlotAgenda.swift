@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// An agenda of slots: a task change affects only the task's slot.

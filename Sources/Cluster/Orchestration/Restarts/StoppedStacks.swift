@@ -1,21 +1,13 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
+import Placing
 public import Primitives
 
 /// A stopped stack keeps its services, and loses its tasks as a sleeping service does: the slots stay, with their volumes
 /// and logs. The loops that own the tasks stop them, and fill no slot until the stack is started.
 extension ClusterTables {
-    public func isStopped(stack: String?) -> Bool { stack.flatMap { self.stack(named: $0) }?.stoppedAt != nil }
-
-    /// A command that has begun runs to its end, since its client waits for that.
-    public func isStopped(_ service: Service) -> Bool { isStopped(stack: service.spec.stack) && !service.isCommand }
-
-    /// The mode with the number of replicas that should run now.
-    public func wantedMode(of service: Service) -> ServiceMode {
-        isStopped(service) ? .replicated(0) : service.wantedMode
-    }
-
     /// The names of the stopped or sleeping services that will use a node's volume again.
     public func stoppedUsers(ofVolume name: String, on id: NodeID) -> [String] {
         guard let node: Node = nodes[id] else { return [] }

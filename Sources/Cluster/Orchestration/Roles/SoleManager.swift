@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Placing
 public import Primitives
 
 /// Restarts a cluster with a single manager, from the state of a surviving manager or a backup.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
 import Primitives
 
 extension ClusterTables {

@@ -1,5 +1,7 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+import Placing
 public import Primitives
 
 extension ClusterTables {

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
 public import Primitives
 
 /// The result of a service's present version, as far as its update status and tasks tell.

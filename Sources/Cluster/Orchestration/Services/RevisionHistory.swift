@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
 public import Primitives
 
 /// The revisions of a service's or stack's specs. Pure; used for updates and rollbacks.

@@ -1,5 +1,6 @@
 public import ClusterModel
 import ClusterState
+import LoopCore
 public import Primitives
 
 /// Pure functions that compute the service object for a spec change, for use by its proposer.

@@ -1,6 +1,8 @@
 public import ClusterModel
 import ClusterState
+import Placing
 import Primitives
+import SettingParsers
 
 extension ServiceValidation {
     static func checkNetworks(_ spec: ServiceSpec, _ existing: Service?, _ tables: ClusterTables) throws(Failure) {

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Primitives
+import SettingParsers
 
 extension ServiceValidation {
     /// Checks the service's routes against its other settings, its secrets and the other services.

@@ -1,6 +1,9 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+import Placing
 public import Primitives
+import SettingParsers
 
 /// All validation of service specs. Messages match Docker's where it has one.
 public enum ServiceValidation {

@@ -1,6 +1,7 @@
 import Access
 public import ClusterModel
 public import ClusterState
+public import Placing
 public import Primitives
 
 /// The changes that create or update a service with a validated spec: for a request, and for a step of a deployment.

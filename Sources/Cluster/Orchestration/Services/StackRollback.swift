@@ -1,5 +1,7 @@
 public import ClusterModel
 public import ClusterState
+import LoopCore
+import Placing
 public import Primitives
 
 /// Rolls back a whole stack, in one transaction if that can hold it.

@@ -1,4 +1,6 @@
 import ClusterModel
+import LoopCore
+import NodeExchange
 import Primitives
 
 /// A leader's figures of one version's canary tasks and of the old tasks beside them. A new leader begins again.

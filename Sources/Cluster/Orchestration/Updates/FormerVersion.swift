@@ -1,6 +1,8 @@
 import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
+import Placing
 import Primitives
 
 /// The last working version of a service whose update is paused or tests a canary. The new version has failed, or has

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 /// Tells a bad node, such as one with a full disk, from a bad version. Either makes a node reject a new task.

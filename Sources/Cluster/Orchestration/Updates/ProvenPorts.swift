@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import LoopCore
 import Primitives
 
 extension UpdatePass {
@@ -59,14 +60,6 @@ extension UpdatePass {
 
 extension Service {
     var isProven: Bool { provenPorts?.taskVersion == taskVersion }
-
-    /// The `predecessorPorts` of a new task.
-    var portsForSuccessor: VersionPorts? {
-        var ports = provenPorts
-        // Only admitted addresses need the mark.
-        if ports?.admittedAddresses.isEmpty == false { ports?.isRolledBack = isRollingBack }
-        return ports
-    }
 
     /// Notes that a forced update or a rollback only gives the proven version a new number, so that its tasks need no
     /// ``FirstAnswer`` while no other one serves.

@@ -1,5 +1,8 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import NodeExchange
+import Placing
 import Primitives
 
 /// The first stage of an update with a ``CanaryRule``: a few slots get a new task beside the old one, and nothing is

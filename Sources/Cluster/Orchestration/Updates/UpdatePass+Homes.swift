@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// Updates of sticky services whose tasks return to other nodes, as in a rollback that brings their volumes back. A new

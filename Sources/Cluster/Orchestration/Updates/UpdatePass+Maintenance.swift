@@ -1,5 +1,7 @@
 public import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// Updates to a command that listens nowhere, such as `sleep` for repairs by hand. If no other task serves, the update

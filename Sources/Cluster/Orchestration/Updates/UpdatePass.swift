@@ -1,5 +1,7 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
 
 /// One step of one service's update.
@@ -524,10 +526,4 @@ struct UpdatePass {
         }
         return present.quotedBytes
     }
-}
-
-extension ClusterTask {
-    /// The task, told to stop. A task that still awaits its predecessor is removed instead, so that it is never used as
-    /// a fallback.
-    var dropped: ClusterTask { desiring(awaitsPredecessor ? .remove : .shutdown) }
 }

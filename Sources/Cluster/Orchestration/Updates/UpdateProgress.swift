@@ -1,6 +1,9 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Placing
 import Primitives
+import SettingParsers
 
 /// The leader's observations of an update's new tasks. Kept only in memory: a new leader falls back to the stored
 /// state.
@@ -238,11 +241,6 @@ extension ClusterTask {
         // Without a predecessor, an overdue wait for a route counts only if the user has set a limit.
         return status.state == .starting && !status.error.isEmpty && status.cause == .awaitingListener
             && service.spec.startPeriodWithoutProbe != nil
-    }
-
-    /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
-    var findsNoNode: Bool {
-        isSchedulable && notBefore == nil && !status.error.isEmpty && !VolumeRelease.isAwaited(by: self)
     }
 }
 

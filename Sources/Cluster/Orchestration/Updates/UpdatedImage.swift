@@ -1,7 +1,9 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
 public import Primitives
+import SettingParsers
 
 /// The times by which the leader judges a new image of a tag.
 public enum ProbationLimits {

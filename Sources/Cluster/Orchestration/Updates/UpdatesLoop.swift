@@ -1,5 +1,7 @@
-import ClusterModel
+public import ClusterModel
 public import ClusterState
+public import LoopCore
+public import NodeExchange
 public import Primitives
 
 /// Rolls out a new spec to a service's tasks, and rolls it back on failure if so configured.
@@ -24,7 +26,7 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
 
     public init() {}
 
-    mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
+    public mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp) {
         recent.take(traffic, of: node, at: now)
         for (id, (name, _)) in trials {
             if let own = traffic.services.first(where: { $0.name == name }) { trials[id]?.trial.take(own) }
@@ -117,7 +119,7 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
         return known.table
     }
 
-    func contradiction(to tables: ClusterTables) -> String? {
+    public func contradiction(to tables: ClusterTables) -> String? {
         var copy = self
         let stale = slots.keys.filter { copy.tasks(of: $0, tables) != SlotTable(tables.tasks(of: $0)) }
         return stale.min().map { "the update of service \($0) sees outdated tasks" }
@@ -125,12 +127,6 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
 }
 
 extension Service {
-    var isRollingOut: Bool { update?.state == .updating || update?.state == .rollbackStarted }
-    var isRollingBack: Bool { update?.state == .rollbackStarted || update?.state == .rollbackPaused }
-    var isUpdatePaused: Bool { update?.state == .paused || update?.state == .rollbackPaused }
-    /// The configuration of the update or rollback in progress.
-    var updateConfig: UpdateConfig { isRollingBack ? spec.rollback : spec.update }
-
     /// Whether a task of the version being rolled out failed, or exited although it was meant to keep running.
     func isEarlyEnd(_ task: ClusterTask) -> Bool { isRollingOut && hasFailedUpdate(task) }
 

@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-public import Orchestration
+public import Placing
 import Primitives
 
 /// A reason for which the kit's backup of a folder may not show all of it at one moment. `kit create`, `kit check`,

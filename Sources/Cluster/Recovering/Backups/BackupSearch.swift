@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 public import Primitives
 
 /// Finds the data that a service is about to create although a backup has it, so that its tasks wait instead.

@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 public import Primitives
 
 /// The renewal of one node's ``BindSurvey``. A second round asks about the binds of the containers that the first found.

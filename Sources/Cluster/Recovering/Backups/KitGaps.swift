@@ -1,6 +1,8 @@
 public import ClusterModel
 public import ClusterState
-public import Orchestration
+public import NodeExchange
+import Orchestration
+public import Placing
 import Primitives
 
 /// An image or a stack's shipped files that no registry has.

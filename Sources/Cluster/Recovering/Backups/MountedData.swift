@@ -1,5 +1,4 @@
 import ClusterModel
-import Orchestration
 import Primitives
 
 /// A volume or created bind that a task of a service would mount.

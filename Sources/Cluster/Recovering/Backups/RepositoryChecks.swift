@@ -1,6 +1,5 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
 public import Primitives
 
 /// The result of reading a repository's data.

@@ -1,6 +1,5 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
 public import Primitives
 
 /// Which repositories and which kit a cluster may have.

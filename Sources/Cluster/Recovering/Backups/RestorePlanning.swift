@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 public import Primitives
 
 /// Decides which backup `volume restore` takes, where it goes, and what the user should know.

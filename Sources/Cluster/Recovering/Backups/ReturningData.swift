@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// The backups of a cluster that is restored without its nodes.

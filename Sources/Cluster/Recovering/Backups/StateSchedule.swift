@@ -1,6 +1,5 @@
 import ClusterModel
 public import ClusterState
-import Orchestration
 public import Primitives
 
 /// Decides when the leader saves the state for the recovery kit: daily, and once changed settings have come to rest.

@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 public import Primitives
 
 /// A volume as a user names it: `NAME`, or `NODE/NAME` if several nodes have that name.

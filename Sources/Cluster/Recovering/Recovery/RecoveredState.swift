@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import Orchestration
+import Placing
 public import Primitives
 
 /// The changes of the state in a recovery from a kit, in which the operator declares all machines lost.

@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import Placing
 public import Primitives
 
 /// Decides how the leader brings lost data to the nodes that join or begin to fit.

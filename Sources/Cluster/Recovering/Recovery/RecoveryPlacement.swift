@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import LoopCore
+import Placing
 public import Primitives
 
 /// Where the data of lost machines goes.

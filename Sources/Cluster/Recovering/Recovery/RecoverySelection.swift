@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
+import LoopCore
+import Placing
 import Primitives
 
 /// Chooses a backup for each volume and folder of a saved state.

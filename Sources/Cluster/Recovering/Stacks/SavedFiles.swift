@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
-public import Orchestration
+public import NodeExchange
+public import Placing
 public import Primitives
 
 /// A state of the recovery kit, as the backup of the single files that containers write.

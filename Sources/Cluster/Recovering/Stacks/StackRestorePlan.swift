@@ -1,6 +1,8 @@
 public import ClusterModel
 public import ClusterState
+import NodeExchange
 import Orchestration
+import Placing
 public import Primitives
 
 /// Chooses the data of a ``StackRestore``.

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
 import Deploying
+import LoopCore
 import Orchestration
 public import Primitives
 

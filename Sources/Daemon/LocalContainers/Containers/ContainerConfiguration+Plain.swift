@@ -5,6 +5,7 @@ import DockerSchema
 import LaunchProtocol
 import LinuxSystem
 import Primitives
+import SettingParsers
 
 /// Settings that only plain containers have.
 extension ContainerConfiguration {

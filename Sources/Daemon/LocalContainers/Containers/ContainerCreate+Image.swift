@@ -2,6 +2,7 @@ import ClusterModel
 import DockerSchema
 import ImageStore
 import Primitives
+import SettingParsers
 import WorkerNode
 
 extension Docker.ContainerCreate {

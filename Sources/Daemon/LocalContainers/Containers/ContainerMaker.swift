@@ -7,6 +7,7 @@ import LaunchProtocol
 import LinuxSystem
 import NodeNetwork
 import Primitives
+import SettingParsers
 package import VolumeStore
 import WorkerNode
 

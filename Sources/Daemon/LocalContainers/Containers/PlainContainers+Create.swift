@@ -11,6 +11,7 @@ import Logging
 import NodeNetwork
 import NodeProbes
 import Primitives
+import SettingParsers
 import VolumeStore
 import WorkerNode
 

@@ -6,6 +6,7 @@ import EnginePorts
 import LinuxSystem
 import NodeProbes
 package import Primitives
+import SettingParsers
 import WorkerNode
 
 /// API operations on existing containers.

@@ -1,5 +1,5 @@
 package import AgentCore
-package import ClusterModel
+import ClusterModel
 package import ContainerRuntime
 import DockerSchema
 import EngineCore
@@ -10,6 +10,7 @@ import LinuxSystem
 package import Logging
 import NodeNetwork
 package import Primitives
+package import SettingParsers
 package import VolumeStore
 package import WorkerNode
 

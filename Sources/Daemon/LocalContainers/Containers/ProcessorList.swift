@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 extension ProcessorList {
     /// Validates `--cpus` against the number of CPUs. Existing containers are not checked again: the machine may have

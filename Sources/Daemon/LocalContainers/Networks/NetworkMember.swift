@@ -3,6 +3,7 @@ import DockerSchema
 import EnginePorts
 import NodeNetwork
 import Primitives
+import SettingParsers
 
 /// A plain container's membership in local networks. It is persisted as JSON.
 struct NetworkMember: Codable, Hashable, Sendable {

@@ -4,6 +4,7 @@ import Consensus
 import LinuxSystem
 import Logging
 import ManagerCore
+import NodeExchange
 import Orchestration
 import Primitives
 import Synchronization

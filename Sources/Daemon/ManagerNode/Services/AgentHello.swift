@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterWire
 import GRPCCore
 import ManagerCore
+import NodeExchange
 import Primitives
 import X509
 

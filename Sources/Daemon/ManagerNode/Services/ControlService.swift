@@ -6,6 +6,7 @@ import GRPCCore
 import ImageStore
 import ManagerCore
 import Orchestration
+import Placing
 import Primitives
 
 /// Handles nodes' requests to leave, to attach plain containers, to locate images and to prune, and managers'

@@ -5,6 +5,7 @@ import ClusterWire
 import GRPCCore
 import LinuxSystem
 import ManagerCore
+import NodeExchange
 import Primitives
 import Synchronization
 

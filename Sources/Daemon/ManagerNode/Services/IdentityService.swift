@@ -6,7 +6,7 @@ import Consensus
 import GRPCCore
 import LinuxSystem
 import Logging
-import Orchestration
+import Placing
 import Primitives
 import X509
 

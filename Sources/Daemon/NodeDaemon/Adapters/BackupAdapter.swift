@@ -7,6 +7,7 @@ import EnginePorts
 import GRPCCore
 import LinuxSystem
 import NIOCore
+import NodeExchange
 import Primitives
 import Recovering
 import Restic

@@ -11,7 +11,6 @@ import LogReading
 import Logging
 import ManagerNode
 import NIOCore
-import Orchestration
 import Primitives
 import Problems
 import WorkerNode

@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterWire
 import EnginePorts
 import GRPCCore
+import NodeExchange
 import Primitives
 
 /// The API's calls about volumes to other nodes and to the managers.

@@ -5,6 +5,7 @@ import EngineCore
 import LinuxSystem
 import Logging
 import ManagerNode
+import NodeExchange
 import Primitives
 import Problems
 import Synchronization

@@ -6,7 +6,8 @@ import GRPCCore
 import LinuxSystem
 import Logging
 import ManagerNode
-import Orchestration
+import NodeExchange
+import Placing
 import Primitives
 import Recovering
 import Restic

@@ -6,6 +6,7 @@ import DockerSchema
 import EngineCore
 import LinuxSystem
 import Orchestration
+import Placing
 import Primitives
 import Recovering
 import Restic

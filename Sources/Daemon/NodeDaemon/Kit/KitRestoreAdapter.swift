@@ -7,7 +7,9 @@ import EngineCore
 import EnginePorts
 import LinuxSystem
 import Logging
+import NodeExchange
 import Orchestration
+import Placing
 import Primitives
 import Recovering
 import Restic

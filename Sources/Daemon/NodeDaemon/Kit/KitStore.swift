@@ -5,6 +5,7 @@ import DurableLog
 import ImageStore
 import LinuxSystem
 import ManagerNode
+import NodeExchange
 import Primitives
 import Restic
 

@@ -4,7 +4,7 @@ import ClusterState
 import LinuxSystem
 import Logging
 import ManagerNode
-import Orchestration
+import Placing
 import Primitives
 import Recovering
 import WorkerNode

@@ -3,7 +3,7 @@ import ClusterState
 import LinuxSystem
 import Logging
 import ManagerNode
-import Orchestration
+import NodeExchange
 import Primitives
 import Recovering
 import Restic

@@ -16,6 +16,7 @@ import NodeNetwork
 import NodeProbes
 import OverlayProtocol
 import Primitives
+import SettingParsers
 import Synchronization
 import TaskLogs
 import Telemetry

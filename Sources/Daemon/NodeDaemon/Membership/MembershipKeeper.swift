@@ -6,6 +6,7 @@ import ClusterWire
 import LinuxSystem
 import Logging
 import ManagerNode
+import NodeExchange
 import Primitives
 import Synchronization
 import WorkerNode

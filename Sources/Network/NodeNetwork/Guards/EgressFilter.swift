@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// The rules of the node's namespace for containers with an ``EgressRule``.

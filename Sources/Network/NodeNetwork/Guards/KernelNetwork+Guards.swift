@@ -1,7 +1,9 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
+import SettingParsers
 import Synchronization
 
 /// The guards that the kernel has. A filter is nil until an earlier run's table has been looked for.

@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 public import Primitives
 
 extension NodeNetwork {

@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// Macvlan networks. The managers allocate their addresses, and each node configures the parent interface.

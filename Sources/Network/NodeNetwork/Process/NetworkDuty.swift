@@ -1,6 +1,7 @@
 import ClusterModel
 import LinuxSystem
 import NameService
+import NodeExchange
 import OverlayProtocol
 import Primitives
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import NameService
+import NodeExchange
 
 /// The virtual IP tables of all networks.
 struct VirtualIPs {

@@ -1,5 +1,6 @@
 import ClusterModel
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// The virtual IPs of a container's networks, each with its serving tasks.

@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 
 extension BackupOrder {
     /// Whether a confined service asks for a command in another service. Managers mark this with the label of the stack.

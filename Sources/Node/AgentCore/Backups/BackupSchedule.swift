@@ -1,4 +1,5 @@
 public import ClusterModel
+public import NodeExchange
 public import Primitives
 
 /// Decides when a node backs up its volumes and applies their keep rules.

@@ -1,4 +1,5 @@
-public import ClusterModel
+import ClusterModel
+public import NodeExchange
 import Primitives
 
 /// Sends this node's clients to its own tasks that become ready while no manager can announce them.

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// Tracks the ports at which a running task listens, and applies ``ServingRule`` to its status.

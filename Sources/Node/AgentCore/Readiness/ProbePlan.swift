@@ -1,4 +1,5 @@
 public import ClusterModel
+import NodeExchange
 public import Primitives
 
 /// How the shell sends a task's HTTP probe.

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 
 /// An index of the fully serving tasks in this node's networks, so that a lookup does not depend on their number.
 struct ServingTasks: Sendable {

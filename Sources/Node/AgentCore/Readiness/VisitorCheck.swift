@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// Asks a stack's new task as a visitor of its route, and compares the answer with its predecessor's.

@@ -1,7 +1,8 @@
-package import ClusterModel
+import ClusterModel
 import DockerSchema
 import ImageStore
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// A volume's last successful backups. The file is next to `_data`, so it disappears with the data that it describes.

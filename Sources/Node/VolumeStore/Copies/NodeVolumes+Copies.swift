@@ -3,6 +3,7 @@ package import ClusterModel
 import Glibc
 import LinuxSystem
 import Logging
+import NodeExchange
 package import Primitives
 import Synchronization
 

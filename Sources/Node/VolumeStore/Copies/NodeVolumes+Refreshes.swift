@@ -1,6 +1,7 @@
 package import ClusterModel
 import LinuxSystem
 import Logging
+package import NodeExchange
 package import Primitives
 
 /// Ends a session whose target has a newer state of a volume than its source.

@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import ImageStore
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// The content of the file `NAME/identity`.

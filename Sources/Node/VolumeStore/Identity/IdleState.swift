@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// A volume as its node has seen it while no container had it.

@@ -3,6 +3,7 @@ package import ClusterModel
 import Glibc
 import LinuxSystem
 import Logging
+package import NodeExchange
 package import Primitives
 import Synchronization
 

@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import SettingParsers
 
 /// Mounts volumes of the `local` driver at their data directory. Each call blocks, for minutes if a server does not
 /// respond.

@@ -1,6 +1,7 @@
-package import ClusterModel
+import ClusterModel
 import Glibc
 package import LinuxSystem
+package import SettingParsers
 
 /// The mount(2) arguments for a volume of the `local` driver.
 ///

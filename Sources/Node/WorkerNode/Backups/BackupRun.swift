@@ -5,6 +5,7 @@ import ContainerRuntime
 import Glibc
 import LinuxSystem
 import Logging
+import NodeExchange
 import Primitives
 import Restic
 import Synchronization

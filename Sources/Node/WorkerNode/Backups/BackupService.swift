@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterWire
 import GRPCCore
 import LinuxSystem
+import NodeExchange
 import Primitives
 
 /// Serves the backups and restores that users request through a manager.

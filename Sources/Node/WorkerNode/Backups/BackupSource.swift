@@ -2,6 +2,7 @@ import ClusterModel
 import ContainerRuntime
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Restic
 import TreeSync

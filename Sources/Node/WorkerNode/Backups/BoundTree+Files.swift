@@ -1,7 +1,8 @@
-public import ClusterModel
+import ClusterModel
 import DockerSchema
 import Glibc
 import LinuxSystem
+public import NodeExchange
 import Primitives
 import TreeSync
 import VolumeStore

@@ -1,10 +1,11 @@
 import AgentCore
 import ClusterMessages
-public import ClusterModel
+import ClusterModel
 public import GRPCCore
 import Glibc
 import LinuxSystem
 public import Logging
+public import NodeExchange
 import Primitives
 import Restic
 import Synchronization

@@ -8,6 +8,7 @@ import LogForwarding
 public import Logging
 public import NodeNetwork
 public import Primitives
+public import SettingParsers
 public import VolumeStore
 
 /// The networks for one kind of container: the cluster's for tasks, this machine's for plain containers.

@@ -4,6 +4,7 @@ public import ImageStore
 import LaunchProtocol
 import LinuxSystem
 import Primitives
+import SettingParsers
 import VolumeStore
 
 /// Builds a container's configuration from a task's spec, with defaults from its image. A plain container is a task

@@ -4,6 +4,7 @@ import LaunchProtocol
 import LinuxSystem
 import Logging
 import Primitives
+import SettingParsers
 
 /// Containers without a network of their own.
 extension ContainerConfiguration {

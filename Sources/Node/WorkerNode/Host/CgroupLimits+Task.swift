@@ -1,6 +1,7 @@
 public import ClusterModel
 public import LinuxSystem
 public import Primitives
+import SettingParsers
 
 extension CgroupLimits {
     /// The resource limits of a task's container.

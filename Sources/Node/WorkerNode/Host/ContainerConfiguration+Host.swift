@@ -3,6 +3,7 @@ import ContainerRuntime
 import LaunchProtocol
 import LinuxSystem
 import Primitives
+import SettingParsers
 
 extension ContainerConfiguration {
     /// Applies the host settings, except for resource limits and the seccomp profile.

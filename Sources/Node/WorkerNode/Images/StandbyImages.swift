@@ -5,6 +5,7 @@ import ClusterWire
 import GRPCCore
 import ImageStore
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Synchronization
 import VolumeStore

@@ -5,6 +5,7 @@ import ContainerRuntime
 public import GRPCCore
 import LinuxSystem
 import Logging
+import NodeExchange
 public import Primitives
 import Synchronization
 

@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Logging
+import NodeExchange
 import Primitives
 import VolumeStore
 

@@ -4,6 +4,7 @@ import ClusterModel
 import ContainerRuntime
 import LaunchProtocol
 import LinuxSystem
+import NodeExchange
 import Primitives
 package import TaskLogs
 

@@ -7,8 +7,10 @@ public import ImageStore
 public import LaunchProtocol
 import LinuxSystem
 public import Logging
+import NodeExchange
 public import NodeNetwork
 public import Primitives
+public import SettingParsers
 import Synchronization
 public import TaskLogs
 public import VolumeStore

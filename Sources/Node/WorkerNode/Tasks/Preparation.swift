@@ -2,6 +2,7 @@ import ClusterModel
 import ImageStore
 import LinuxSystem
 import Primitives
+import SettingParsers
 import Synchronization
 import VolumeStore
 

@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterWire
 public import GRPCCore
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Synchronization
 import TreeSync

@@ -6,6 +6,7 @@ import ContainerRuntime
 import GRPCCore
 import LinuxSystem
 import Logging
+public import NodeExchange
 public import Primitives
 import Synchronization
 import VolumeStore

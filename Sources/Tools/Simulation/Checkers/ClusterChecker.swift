@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import LoopCore
 import Primitives
 
 /// Checks the replicated state change by change, without knowledge of the control loops.

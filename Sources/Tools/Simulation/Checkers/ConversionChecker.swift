@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Primitives
+import SettingParsers
 
 /// Keeps the data of the stores whose versions convert it, and judges what the rollbacks of deployments do to them:
 ///

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import LoopCore
+import Placing
 import Primitives
 
 /// Checks handovers between tasks: of serving duty on a drained node, and of published ports.

@@ -1,7 +1,7 @@
 import AgentCore
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 /// Checks a leader's decisions about transfers against the full disks whose reports have arrived.

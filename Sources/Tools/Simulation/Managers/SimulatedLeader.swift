@@ -4,6 +4,7 @@ import ClusterModel
 import ClusterState
 import Consensus
 import ManagerCore
+import NodeExchange
 import Orchestration
 import Primitives
 

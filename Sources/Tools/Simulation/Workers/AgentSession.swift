@@ -1,5 +1,6 @@
 import ClusterModel
 import ManagerCore
+import NodeExchange
 
 /// An agent's connection to the leader. Messages arrive in order; losing one breaks the connection.
 final class AgentSession {

@@ -1,5 +1,5 @@
 import ClusterModel
-import Orchestration
+import Placing
 
 /// One mount of a slot. The checkers follow the data of each as a database of its own.
 struct DataMount {

@@ -1,5 +1,6 @@
 import AgentCore
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// The counting of refreshes: the shell of ``RefreshMark``.

@@ -1,5 +1,6 @@
 import AgentCore
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// The state of a daemon's transfers, which ends with the daemon.

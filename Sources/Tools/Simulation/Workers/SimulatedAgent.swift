@@ -1,6 +1,7 @@
 import AgentCore
 import ClusterModel
 import Consensus
+import NodeExchange
 import Primitives
 
 /// A worker's machine: its daemon, its files, and its containers, which outlive the daemon.

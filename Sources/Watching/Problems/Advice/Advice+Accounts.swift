@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import LoopCore
 import Primitives
 
 extension Advice {

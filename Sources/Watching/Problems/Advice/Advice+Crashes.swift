@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Orchestration
 import Primitives
 import Updating
 

@@ -1,6 +1,6 @@
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 extension Advice {

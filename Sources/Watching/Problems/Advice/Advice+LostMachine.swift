@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
+import Placing
 import Primitives
 
 /// Names what would stop if a machine died, where a user has set up something to prevent that.

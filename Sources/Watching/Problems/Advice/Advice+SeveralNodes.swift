@@ -2,6 +2,7 @@ package import ClusterModel
 package import ClusterState
 import DockerSchema
 import Primitives
+import SettingParsers
 
 /// Names the settings that work differently than on one machine with Docker.
 extension Advice {

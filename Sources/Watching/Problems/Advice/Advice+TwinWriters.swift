@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
-import Orchestration
+import Placing
 import Primitives
 
 extension Advice {

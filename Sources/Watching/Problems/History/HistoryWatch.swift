@@ -1,6 +1,5 @@
 import ClusterModel
 import ClusterState
-import Orchestration
 import Primitives
 
 /// Turns the leader's surveys into changes of the history. Pure.

@@ -1,6 +1,6 @@
 package import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 
 extension BackupRepository {

@@ -1,6 +1,7 @@
 package import ClusterModel
 package import ClusterState
 package import DockerSchema
+import LoopCore
 import Orchestration
 
 /// Counts the tasks of services from their tallies. Only the tasks of jobs and of nodes that are down are read.

@@ -1,7 +1,7 @@
 package import ClusterModel
 package import ClusterState
 import DockerSchema
-import Orchestration
+import Placing
 package import Primitives
 
 /// A node's volume with the state of its backups and copies, for the list, the metrics and the warnings of `/info`.

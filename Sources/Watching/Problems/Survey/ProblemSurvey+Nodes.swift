@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Orchestration
+import Placing
 import Primitives
 
 extension ProblemSurvey {

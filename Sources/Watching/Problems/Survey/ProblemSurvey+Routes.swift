@@ -2,6 +2,7 @@ import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
+import LoopCore
 import Orchestration
 import Primitives
 

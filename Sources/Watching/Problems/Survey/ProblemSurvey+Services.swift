@@ -3,9 +3,12 @@ import ClusterModel
 import ClusterState
 import Deploying
 import DockerSchema
+import LoopCore
 import Orchestration
+import Placing
 import Primitives
 import Recovering
+import SettingParsers
 import Updating
 
 extension ProblemSurvey {

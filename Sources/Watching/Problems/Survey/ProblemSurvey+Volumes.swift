@@ -2,7 +2,7 @@ import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
-import Orchestration
+import Placing
 import Primitives
 
 extension ProblemSurvey {

@@ -1,6 +1,6 @@
 package import ClusterModel
 package import ClusterState
-import Orchestration
+import Placing
 package import Primitives
 
 /// Derives the cluster's problems from one state and one time. Pure, and run only on request or for notifications.

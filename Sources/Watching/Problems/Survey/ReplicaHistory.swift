@@ -1,8 +1,8 @@
 import ClusterModel
 import ClusterState
 import Deploying
-import Orchestration
 import Primitives
+import SettingParsers
 
 /// The tasks of one slot that should run, as far as the managers have kept them.
 struct ReplicaHistory {

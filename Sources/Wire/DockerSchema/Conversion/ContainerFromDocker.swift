@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 extension ClusterModel.ContainerSpec {
     init(_ docker: Docker.ContainerSpec, field: String, resolving references: References) throws(Failure) {

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import Primitives
+import SettingParsers
 
 extension ClusterModel.ServiceSpec {
     /// Reads a request's spec. Omitted fields get Docker's defaults.

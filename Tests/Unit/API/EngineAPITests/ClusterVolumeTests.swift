@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineFakes
+import NodeExchange
 import Primitives
 import Telemetry
 import Testing

@@ -1,7 +1,9 @@
 public import ClusterModel
 public import ClusterState
 public import DockerSchema
+import EngineAPI
 public import EnginePorts
+public import NodeExchange
 import Primitives
 public import Recovering
 

@@ -1,6 +1,8 @@
 public import ClusterModel
 import ClusterState
+import EngineAPI
 public import EnginePorts
+public import NodeExchange
 import Primitives
 
 /// Nodes with fixed answers about their volumes.

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 public import EnginePorts
+import LoopCore
 import Orchestration
 import Primitives
 

@@ -4,6 +4,7 @@ import EngineCore
 public import EnginePorts
 import NIOCore
 public import Primitives
+import SettingParsers
 
 /// An image store in memory with one image.
 public actor FakeImages: ImagePort {

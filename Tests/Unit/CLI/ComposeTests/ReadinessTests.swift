@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import SettingParsers
 import Testing
 
 @Suite struct ReadinessTests {

@@ -3,6 +3,7 @@ import ClusterState
 import DockerSchema
 import EngineFakes
 import EnginePorts
+import NodeExchange
 import Primitives
 import Testing
 

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 
 /// One object of each kind, with a distinct value in every field, so that swapped fields are detected.

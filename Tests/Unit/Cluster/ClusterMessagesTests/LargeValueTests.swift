@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 import Testing
 
 /// Tasks and their specs have so many fields that the compiler (6.3.1) lost parts of them across async functions when a

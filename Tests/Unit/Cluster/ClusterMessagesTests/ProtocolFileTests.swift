@@ -1,6 +1,7 @@
 import ClusterMessages
 import ClusterModel
 import Consensus
+import NodeExchange
 import Primitives
 import Testing
 

@@ -1,5 +1,6 @@
 import ClusterMessages
 import ClusterModel
+import NodeExchange
 import Primitives
 import TestSupport
 import Testing

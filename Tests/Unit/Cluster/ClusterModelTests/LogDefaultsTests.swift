@@ -1,4 +1,5 @@
 import ClusterModel
+import SettingParsers
 import Testing
 
 @Suite struct LogDefaultsTests {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ClusterModel
+@testable import SettingParsers
 
 @Suite struct OwnLabelTests {
     @Test func eachFamilyCoversTheKeysOfItsParser() {

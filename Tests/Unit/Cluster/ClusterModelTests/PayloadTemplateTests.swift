@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 import Testing
 
 /// Placeholders in a task's spec, which its node expands.

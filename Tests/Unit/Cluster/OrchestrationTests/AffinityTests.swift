@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Placing tasks on the same nodes as other services' tasks, or on different ones.
 @Suite struct AffinityTests {

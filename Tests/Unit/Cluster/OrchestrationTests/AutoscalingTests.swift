@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 @Suite struct AutoscalingTests {

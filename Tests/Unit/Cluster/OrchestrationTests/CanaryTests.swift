@@ -1,8 +1,10 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 @Suite struct CanaryTests {

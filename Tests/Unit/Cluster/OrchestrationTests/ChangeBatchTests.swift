@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import LoopCore
 
 @Suite struct ChangeBatchTests {
     private func task(_ number: Int) -> ClusterTask {

@@ -1,9 +1,8 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 /// Replicas that mount one named volume.
 @Suite struct CommonVolumeTests {

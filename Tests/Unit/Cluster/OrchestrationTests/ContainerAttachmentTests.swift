@@ -1,9 +1,8 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 /// Plain containers in the cluster's attachable networks.
 @Suite struct ContainerAttachmentTests {

@@ -1,9 +1,8 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 /// Services whose tasks follow the front door's requests.
 @Suite struct DemandTests {

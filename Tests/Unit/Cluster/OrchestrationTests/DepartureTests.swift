@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Drained nodes, and services that start the new task before the old one stops.
 @Suite struct DepartureTests {

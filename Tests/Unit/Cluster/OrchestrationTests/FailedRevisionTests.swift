@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// Tasks of images whose name begins with `bad` crash, and those of `stuck` never start.

@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import Orchestration
+@testable import Placing
 @testable import Recovering
 
 /// Two replicas bind one path, and move between two nodes.

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Loops process only what has changed. Once they are done, a fresh loop that scans everything must find no work
 /// either.

@@ -3,7 +3,8 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import LoopCore
+@testable import Placing
 
 /// Moves and standby copies that meet an update, a rename, a restore or a lost node. A service's first task goes to node 0.
 @Suite struct InterruptedMoveTests {

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// The shortcuts that loops take in a large cluster lead to the decisions of a full scan.
 @Suite struct LargeClusterTests {

@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import Placing
 
 /// Which copies may go, and which may take over. The task runs on node 0, and its copy is on node 1.
 @Suite struct LastCopyTests {

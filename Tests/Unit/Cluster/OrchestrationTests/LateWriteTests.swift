@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Anonymous volumes that the managers learn of after they have placed the slot's next task.
 @Suite struct LateWriteTests {

@@ -1,9 +1,8 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 /// All allocations are recorded in the cluster state, so a new leader knows them as well as the previous one.
 @Suite struct LeaderMemoryTests {

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Replicas with data of their own keep their addresses, and a majority in drains.
 @Suite struct MemberTests {

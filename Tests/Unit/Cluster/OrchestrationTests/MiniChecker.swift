@@ -2,7 +2,8 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-@testable import Orchestration
+@testable import LoopCore
+@testable import Placing
 
 /// Observes every state change, and records violated invariants.
 struct MiniChecker {

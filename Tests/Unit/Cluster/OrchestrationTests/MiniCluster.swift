@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// All loops on one set of tables, with delayed transactions, and agents that advance tasks, fail and get lost. The

@@ -4,6 +4,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 @Suite struct MiniClusterTests {

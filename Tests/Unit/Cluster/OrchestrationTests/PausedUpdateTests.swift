@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// While an update is paused, slots in which the new version failed return to the previous version.

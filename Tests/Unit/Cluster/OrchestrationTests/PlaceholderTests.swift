@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// Docker's placeholders in a service's hostname, environment and mounts.

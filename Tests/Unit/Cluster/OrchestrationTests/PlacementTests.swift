@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Placement criteria other than a service's constraints.
 @Suite struct PlacementTests {

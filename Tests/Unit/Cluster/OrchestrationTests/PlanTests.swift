@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// The leader's execution of plans. `SwarmCommandsTests` has the output of both shells of the machine.

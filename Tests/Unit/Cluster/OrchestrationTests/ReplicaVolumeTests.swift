@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import LoopCore
 
 /// Replicas that each have a volume, and services that share files.
 @Suite struct ReplicaVolumeTests {

@@ -3,9 +3,8 @@ import ClusterState
 import Deploying
 import Primitives
 import Recovering
+import SettingParsers
 import Testing
-
-@testable import Orchestration
 
 @Suite struct RestoreWatchTests {
     /// A service with one replica, which is restarted five seconds after each crash.

@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// Recurring failures of container orchestrators. docs/development/testing.md lists each by its number.

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 @Suite struct SchedulingTests {
     private func pending(_ world: inout World, _ service: Service, _ count: Int) throws {

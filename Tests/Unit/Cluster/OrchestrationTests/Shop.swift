@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
 
 /// A stack of `api` and `web`, with the API's and the leader's part in its deployments.

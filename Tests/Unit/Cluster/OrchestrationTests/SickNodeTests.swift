@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import Orchestration
+@testable import Placing
 
 /// Nodes with conditions, and nodes that reject tasks. Of equal nodes, the scheduler takes the first.
 @Suite struct SickNodeTests {

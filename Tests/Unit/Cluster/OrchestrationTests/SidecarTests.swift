@@ -1,9 +1,9 @@
 import ClusterModel
 import ClusterState
+import LoopCore
+import Orchestration
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 @Suite struct SidecarTests {
     private func sidecar(_ world: inout World, replicas: UInt64 = 1, change: (inout ServiceSpec) -> Void = { _ in })

@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import Orchestration
+@testable import Placing
 
 /// Tasks that stay with their volumes.
 @Suite struct SlotHomeTests {

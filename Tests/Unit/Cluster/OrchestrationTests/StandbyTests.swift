@@ -1,9 +1,8 @@
 import ClusterModel
 import ClusterState
+import Placing
 import Primitives
 import Testing
-
-@testable import Orchestration
 
 /// Standby copies. The service's task runs on node 0, and its copy is on node 1.
 @Suite struct StandbyTests {

@@ -3,7 +3,6 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
 @testable import Recovering
 
 @Suite struct StateScheduleTests {

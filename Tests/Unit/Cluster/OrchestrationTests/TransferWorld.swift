@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// A leader whose loops follow changes, and nodes that obey its transfers. Nodes are called by their index.
 struct TransferWorld {

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 @Suite struct TrialPlacementTests {
     private func outcome(_ world: World, _ service: Service) throws -> TrialPlacement.Outcome {

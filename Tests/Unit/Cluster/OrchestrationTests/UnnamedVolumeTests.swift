@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Services whose image declares an anonymous volume, which only the nodes know about.
 @Suite struct UnnamedVolumeTests {

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 private let first = VolumeIdentity(lineage: LineageID(value: 1))
 private let moved = first.after(HandoverID(value: 10))

@@ -3,7 +3,8 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import LoopCore
+@testable import Placing
 
 /// Moves of volumes, on request and by drains. A service's first task goes to node 0.
 @Suite struct VolumeMoveTests {

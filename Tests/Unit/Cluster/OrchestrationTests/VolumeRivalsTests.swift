@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import Placing
 
 /// The services that must not write to a volume together, and the warnings about a spec's protection.
 @Suite struct VolumeRivalsTests {

@@ -3,7 +3,9 @@ import ClusterState
 import Primitives
 import Testing
 
+@testable import LoopCore
 @testable import Orchestration
+@testable import Placing
 
 /// Services with named node-local volumes, and no label that sets their placement policy.
 @Suite struct VolumeTieTests {

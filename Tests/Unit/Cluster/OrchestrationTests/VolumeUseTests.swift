@@ -3,7 +3,8 @@ import ClusterState
 import Primitives
 import Testing
 
-@testable import Orchestration
+@testable import LoopCore
+@testable import Placing
 
 @Suite struct VolumeUseTests {
     /// `db` runs on `data`, and another node has an aside volume `old` of its lineage.

@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import Consensus
 import GRPCCore
+import NodeExchange
 import Primitives
 import Testing
 

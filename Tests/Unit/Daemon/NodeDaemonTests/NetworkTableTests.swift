@@ -2,6 +2,7 @@ import ClusterModel
 import DockerSchema
 import NodeNetwork
 import Primitives
+import SettingParsers
 import Testing
 
 @testable import LocalContainers

@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 import Testing
 
 @testable import LocalContainers

@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Testing
 

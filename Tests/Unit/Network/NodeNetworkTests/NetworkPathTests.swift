@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import OverlayProtocol
 import Primitives
 import Testing

@@ -1,4 +1,5 @@
 import ClusterModel
+import NodeExchange
 import Primitives
 import Testing
 

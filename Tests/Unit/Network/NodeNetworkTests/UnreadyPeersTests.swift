@@ -1,5 +1,6 @@
 import ClusterModel
 import NameService
+import NodeExchange
 import Primitives
 import Testing
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import OverlayProtocol
 import Primitives
 import Testing

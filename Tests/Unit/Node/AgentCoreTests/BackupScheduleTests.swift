@@ -1,5 +1,6 @@
 import AgentCore
 import ClusterModel
+import NodeExchange
 import Primitives
 import Testing
 

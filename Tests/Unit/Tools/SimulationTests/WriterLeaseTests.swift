@@ -1,7 +1,7 @@
 import AgentCore
 import ClusterModel
 import ClusterState
-import Orchestration
+import Placing
 import Primitives
 import Testing
 

@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterState
 import Orchestration
 import Primitives
+import SettingParsers
 import SourceSchema
 import Testing
 

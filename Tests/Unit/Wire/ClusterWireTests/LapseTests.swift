@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix
+import NodeExchange
 import Primitives
 import Testing
 

@@ -5,6 +5,7 @@ import Glibc
 import LinuxSystem
 import NIOCore
 import NIOPosix
+import NodeExchange
 import Primitives
 import Synchronization
 import Testing

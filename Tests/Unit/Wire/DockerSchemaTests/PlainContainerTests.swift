@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SettingParsers
 import Testing
 
 /// Conversion of `docker run` requests to a container's settings.

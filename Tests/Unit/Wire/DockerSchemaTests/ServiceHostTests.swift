@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SettingParsers
 import TestSupport
 import Testing
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import CommandSupport
+import SettingParsers
 import SwarmClient
 
 /// The options of a service's readiness probe, which is stored in its labels.

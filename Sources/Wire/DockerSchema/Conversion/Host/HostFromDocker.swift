@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import SettingParsers
 
 extension ClusterModel.HostSettings {
     /// Reads the host settings that plain containers and services share.

@@ -1,5 +1,6 @@
 import ClusterModel
 public import Primitives
+import SettingParsers
 
 extension Docker.ContainerCreate {
     /// Rejects invalid values, and conflicting options of which one would have no effect.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import Primitives
+import SettingParsers
 
 extension ClusterModel.TaskSpec {
     /// Converts the settings of a plain container that tasks also have. The image's defaults must already be filled in.

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import NodeExchange
 import Primitives
 import Testing
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import ContainerRuntime
 import Primitives
+import SettingParsers
 import Testing
 
 @testable import LogForwarding

@@ -3,6 +3,7 @@ import Glibc
 import LinuxSystem
 import Logging
 import Primitives
+import SettingParsers
 import Testing
 
 @testable import ContainerRuntime

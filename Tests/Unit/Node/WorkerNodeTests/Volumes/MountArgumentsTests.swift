@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import SettingParsers
 import Testing
 
 @testable import VolumeStore

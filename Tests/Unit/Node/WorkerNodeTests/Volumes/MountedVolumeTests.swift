@@ -1,6 +1,7 @@
 import ClusterModel
 import Foundation
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Testing
 

@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import Glibc
 import LinuxSystem
+import NodeExchange
 import Primitives
 import Synchronization
 import Testing
