@@ -202,6 +202,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var linkedServices: [String] = []
     /// The TCP ports of `expose`.
     public var exposedPorts: Set<UInt16> = []
+    /// Nil unless it asks for GPUs by `gpus` or `deploy.resources.reservations.devices`.
+    var gpuReservation: GPUReservation?
 }
 
 /// A network of a service.

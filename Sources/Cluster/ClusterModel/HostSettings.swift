@@ -26,6 +26,7 @@ public struct HostSettings: Hashable, Sendable {
     public var isPrivileged = false
     public var devices: [HostDevice] = []
     public var devicePermissions: [DevicePermission] = []
+    public var deviceRequests: [DeviceRequest] = []
     /// Uses the node's PID namespace.
     public var sharesProcesses = false
     /// Uses the node's UTS namespace.
@@ -104,6 +105,8 @@ extension HostSettings: StructMessage {
         try coder.field(21, "realtime_runtime", &realtimeRuntime)
         try coder.field(22, "realtime_period", &realtimePeriod)
         try coder.field(23, "app_armor_profile", &appArmorProfile)
+        try coder.list(24, "device_requests", &deviceRequests)
+        coder.isNew(if: !deviceRequests.isEmpty)
     }
 }
 

@@ -125,6 +125,10 @@ public struct NodeDescription: Hashable, Sendable {
     /// The reported volumes with ``VolumeData/expiresAt``, sorted by name. The leader keeps them apart from ``volumes``,
     /// so that only a user's choice makes one a task's data.
     public var oldCopies: [NodeVolume] = []
+    /// The qualified names of the devices in its CDI files, sorted: `nvidia.com/gpu=0`.
+    public var deviceNames: [String] = []
+    /// `PATH: reason` for each CDI file that cannot be used.
+    public var deviceFaults: [String] = []
     /// When this description was restored from a backup of the cluster; nil once the node has reported again.
     public var restoredAt: Timestamp?
     /// Nil if the node has not reported them, or the leader has not stored them.
@@ -182,6 +186,9 @@ extension NodeDescription: StructMessage {
         try coder.list(25, "conditions", &conditions)
         try coder.list(26, "old_copies", &oldCopies)
         coder.isNew(if: !oldCopies.isEmpty)
+        try coder.list(27, "device_names", &deviceNames)
+        try coder.list(28, "device_faults", &deviceFaults)
+        coder.isNew(if: !deviceNames.isEmpty || !deviceFaults.isEmpty)
         try coder.field(60, "restored_at", &restoredAt)
         try coder.field(61, "routes", &routes)
         try coder.list(62, "other_addresses", &otherAddresses)

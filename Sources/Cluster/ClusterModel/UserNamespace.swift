@@ -44,6 +44,7 @@ extension ContainerSpec {
         if host.isPrivileged { return "it is privileged" }
         if (startSteps + startHooks + stopHooks).contains(where: \.isPrivileged) { return "it has a privileged hook" }
         if !host.devicePermissions.isEmpty { return "it creates devices, by device_cgroup_rules" }
+        if !neededDevices.isEmpty { return "it has a GPU or another device from a CDI file" }
         if isInHostNetwork { return "it is in the network host" }
         if host.sharesProcesses || host.sharesHostname || host.interProcess == .host {
             return "its pid, ipc or uts is host"

@@ -179,6 +179,7 @@ extension Node {
             (description.overlayKey, description.overlayEndpoint, description.certificate) = ([], "", nil)
             (description.agentPort, description.volumes) = (nil, nil)
             description.oldCopies = []
+            description.deviceFaults = []
             (description.frontDoor.failingRoutes, description.frontDoor.refusingRoutes) = ([], [])
             return description
         }
@@ -194,6 +195,11 @@ extension Node {
     /// Whether the node meets the constraints and platforms, so that such tasks may run and stay here.
     public func satisfies(_ placement: Placement) -> Bool {
         placement.unmetConstraint(on: self) == nil && runsImage(of: placement)
+    }
+
+    /// Whether a new task of the spec could start here. A running one keeps its devices if their file disappears.
+    package func canStart(_ spec: TaskSpec) -> Bool {
+        satisfies(spec.placement) && missingDevice(of: spec.container.neededDevices) == nil
     }
 
     public func runsImage(of placement: Placement) -> Bool {

@@ -10,6 +10,7 @@ extension RandomObjects {
                 made.pick(), major: made.maybe { $0.number() }, minor: made.maybe { $0.number() },
                 access: made.deviceAccess())
         }
+        host.deviceRequests = list { $0.deviceRequest() }
         host.sharesProcesses = flag()
         host.sharesHostname = flag()
         host.interProcess = pick()
@@ -36,6 +37,13 @@ extension RandomObjects {
         host.blockLimits = list { BlockLimit($0.pick(), path: $0.text(), value: $0.number()) }
         host.cgroupParent = text()
         return host
+    }
+
+    private mutating func deviceRequest() -> DeviceRequest {
+        let choices: [DeviceRequest.Choice] = [
+            .all, .visible, .first(count: UInt32.random(in: 1...8, using: &random)), .named([text()] + texts()),
+        ]
+        return DeviceRequest(kind: text(), choice: choices[Int.random(in: choices.indices, using: &random)])
     }
 
     private mutating func deviceAccess() -> DeviceAccess {

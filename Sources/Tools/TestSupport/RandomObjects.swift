@@ -172,6 +172,8 @@ public struct RandomObjects: Sendable {
                 DiskUser(task: TaskID(value: peer.value), name: "\(peer)", bytes: 1, inodes: 2, isLive: true)
             }
         }
+        description.deviceNames = texts()
+        description.deviceFaults = texts()
         description.oldCopies = description.volumes?.reversed() ?? []
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }

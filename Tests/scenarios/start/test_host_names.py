@@ -99,7 +99,8 @@ class AdvisedHardware(LabCase):
         self.assertRegex(self.swarmctl("exec", f"{self.name}_web.1", "hostname", "-i").text, r"^192\.0\.2\.1\d\d")
 
     def test_advised_option_declares_the_gpu(self) -> None:
-        self.deploy({"services": {"web": server(gpus="all")}}, "--detach")
+        reserved = {"generic_resources": [{"discrete_resource_spec": {"kind": "gpu", "value": 1}}]}
+        self.deploy({"services": {"web": server(deploy={"resources": {"reservations": reserved}})}}, "--detach")
 
         def advised() -> list[str]:
             tasks = self.swarmctl("service", "ps", "--no-trunc", f"{self.name}_web").text
@@ -109,3 +110,8 @@ class AdvisedHardware(LabCase):
         self.kill("n1")
         self.start("n1", "--generic-resource", "gpu=/dev/full")
         self.becomes(lambda: len(self.tasks(f"{self.name}_web")), 1)
+        # With such a node, `gpus` reserves the resource too.
+        self.deploy({"services": {"web": server(gpus="all")}})
+        task = self.bed.get(f"/services/{self.name}_web")["Spec"]["TaskTemplate"]
+        self.assertEqual(task["Resources"]["Reservations"]["GenericResources"][0]["DiscreteResourceSpec"]["Kind"], "gpu")
+        self.assertNotIn("HostConfig", task["ContainerSpec"])

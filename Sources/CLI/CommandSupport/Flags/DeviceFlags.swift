@@ -55,7 +55,15 @@ package enum DeviceFlag {
 
 /// `--gpus all`, `--gpus 2` or `--gpus '"device=0,1",capabilities=compute'`.
 package enum GPUFlag {
-    package static func parse(_ text: String) throws -> Docker.DeviceRequest {
+    /// The requests of `--gpus`, and of the CDI names among the values of `--device`.
+    package static func requests(_ gpus: [String], devices: [String]) throws -> [Docker.DeviceRequest] {
+        var named = Docker.DeviceRequest()
+        named.Driver = "cdi"
+        named.DeviceIDs = devices.filter(DeviceFlag.isQualifiedName).nonEmptyList
+        return try gpus.map(parse) + (named.DeviceIDs == nil ? [] : [named])
+    }
+
+    private static func parse(_ text: String) throws -> Docker.DeviceRequest {
         var request = Docker.DeviceRequest()
         var capabilities: [String] = []
         for field in FlagValue.separated(text) {

@@ -62,6 +62,7 @@ public struct FilledDefaults: Hashable, Sendable {
         takeBack(\.update.order)
         takeBack(\.rollback.order)
         takeBack(\.task.restart)
+        takeBack(\.task.container.host.deviceRequests)
         return spec
     }
 }

@@ -100,6 +100,7 @@ extension ServiceReader {
         case ("pid", "private"), ("ipc", "private"), ("ipc", "shareable"),
             ("cgroup", "private"), ("runtime", "runc"), ("isolation", "default"):
             break
+        case ("runtime", DeviceRequest.runtimeName): break
         case ("runtime", _), ("isolation", _):
             stack.diagnostics.unsupported(field)
             if !Self.plainRuntimes.contains(mode) { dropProtection("\(field.path) \(mode) is not supported", field) }
@@ -122,7 +123,7 @@ extension ServiceReader {
     }
 
     /// Values of `runtime` and `isolation` that isolate no more than this runtime does.
-    private static let plainRuntimes = ["nvidia", "crun", "io.containerd.runc.v2", "container-init", "process"]
+    private static let plainRuntimes = ["crun", "io.containerd.runc.v2", "container-init", "process"]
 
     mutating func dropProtection(_ fault: String, _ field: Field) {
         stack.diagnostics.refuse(field, "\(fault), and the service does not start without it", at: field.place)
@@ -158,6 +159,7 @@ extension ServiceReader {
             if case .map = item.element.content {
                 guard let source = item["source"] else { throw item.error("has no source") }
                 let path = try source.nonEmptyText()
+                if try readNamedDevice(path, item) { continue }
                 parts = [path, try item["target"]?.nonEmptyText() ?? path]
                 if let access = item["permissions"] { parts.append(try access.nonEmptyText()) }
                 for member in try item.members() where !["source", "target", "permissions"].contains(member.key) {
@@ -165,12 +167,7 @@ extension ServiceReader {
                 }
             } else {
                 let text = try item.nonEmptyText()
-                if !text.hasPrefix("/"), text.contains("=") {
-                    stack.diagnostics.warn(
-                        "\(item.path) \(text) is not supported and ignored: name the device by its path", at: item.place
-                    )
-                    continue
-                }
+                if try readNamedDevice(text, item) { continue }
                 parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
             }
             spec.task.container.host.devices.append(try device(parts, item))

@@ -14,8 +14,7 @@ struct ServiceReader {
     private var configs: [FileUse] = []
     var dependencies: [ServiceDependency] = []
     private var looksUpImage = false
-    /// GPUs per task.
-    var gpus: Int64 = 0
+    var gpuReservation: GPUReservation?
     private var build: BuildDefinition?
     /// By target.
     var relativeBinds: [String: RelativeBind] = [:]
@@ -48,7 +47,7 @@ struct ServiceReader {
         try stack.diagnostics.misspeltExtensions(of: service)
         try readDependencyDetails()
         try readServiceLimits()
-        settleGPUs()
+        readGPURuntime()
         readDomainName()
         try mountSocket()
         readUserNamespace()
@@ -86,7 +85,7 @@ struct ServiceReader {
             createdBinds: shortBinds,
             containerName: containerName, lookupName: lookupName,
             linkedServices: stack.links.filter { $0.service == service.key }.map(\.other),
-            exposedPorts: exposed)
+            exposedPorts: exposed, gpuReservation: gpuReservation)
     }
 
     private func checkName() throws(ComposeError) {

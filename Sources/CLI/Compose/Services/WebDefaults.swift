@@ -43,7 +43,9 @@ enum WebDefaults {
             }
         }
         let host = spec.task.container.host
-        let hasDevice = host.isPrivileged || !host.devices.isEmpty || !spec.task.reservations.generic.isEmpty
+        let hasDevice =
+            host.isPrivileged || !host.devices.isEmpty || !host.deviceRequests.isEmpty
+            || !spec.task.reservations.generic.isEmpty
         let mode: String = written["network_mode"]?.element.text ?? ""
         let hasPort = mode == "host" || mode.hasPrefix("service:") || spec.ports.contains { $0.mode == .host }
         let hasIdentity = spec.memberGroup != nil || service.networks.contains { $0.address != nil }

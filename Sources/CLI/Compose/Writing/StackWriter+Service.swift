@@ -136,6 +136,7 @@ extension StackWriter {
         return [
             ("privileged", .value(host.isPrivileged, unless: false)), ("security_opt", .texts(security)),
             ("devices", .texts(host.devices.map { "\($0.path):\($0.target):\($0.access)" })),
+            ("runtime", host.deviceRequests.contains(.ofRuntime) ? .value(DeviceRequest.runtimeName) : nil),
             ("device_cgroup_rules", .texts(host.devicePermissions.map(\.description))),
             ("pid", host.sharesProcesses ? .value("host") : nil), ("uts", host.sharesHostname ? .value("host") : nil),
             ("ipc", .value("\(host.interProcess)", unless: "own")),
@@ -208,8 +209,18 @@ extension StackWriter {
         let reservations: Members = [
             ("cpus", .processors(task.reservations.nanoCPUs)), ("memory", .bytes(task.reservations.memoryBytes)),
             ("generic_resources", .list(generic)),
+            ("devices", .list(task.container.host.deviceRequests.compactMap(device))),
         ]
         return .map([("limits", .map(limits)), ("reservations", .map(reservations))])
+    }
+
+    private static func device(_ request: DeviceRequest) -> Element? {
+        guard let written = request.written else { return nil }
+        return .map([
+            ("driver", .value(written.driver, unless: "")),
+            ("count", written.count.map { $0 == -1 ? .value("all") : .value($0) }),
+            ("device_ids", .texts(written.ids)), ("capabilities", .texts(["gpu"])),
+        ])
     }
 
     private static func policy(_ policy: RestartPolicy) -> Element? {

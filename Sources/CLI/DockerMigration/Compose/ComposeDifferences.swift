@@ -107,6 +107,7 @@ struct ComposeDifferences {
             ("privileged", host.Privileged ?? false == own.host.isPrivileged),
             ("cap_add", capabilities(host.CapAdd?.list ?? []) == capabilities(own.capabilitiesAdded)),
             ("devices", Set(devices) == Set(own.host.devices.map(\.path))),
+            ("gpus", hasSameDeviceRequests),
             ("extra_hosts", hosts == Set(own.hosts)),
             ("ports", hasSamePorts),
         ]
@@ -114,6 +115,12 @@ struct ComposeDifferences {
         var settings = equalities.filter { !$0.isEqual }.map(\.setting) + ofProgram
         settings += Self.keys("labels", Self.usersLabels(config.Labels), Self.usersLabels(labels))
         return settings + container.networks.subtracting(networks).sorted().map { "networks.\($0)" }
+    }
+
+    private var hasSameDeviceRequests: Bool {
+        var requests: [DeviceRequest] = (host.DeviceRequests ?? []).flatMap { (try? $0.translated()) ?? [] }
+        if host.Runtime == DeviceRequest.runtimeName { requests.addRuntime() }
+        return Set(requests) == Set(own.host.deviceRequests)
     }
 
     /// Older versions of Compose name the image of a service without `image` with an underscore.

@@ -27,6 +27,7 @@ extension EngineClient {
             }
         }
         try await plan.markOptionalEgress(self)
+        try await plan.reserveDeclaredGPUs(self)
         plan.warnings = plan.warnings.map { clearText.masked($0) }
         for (index, key) in plan.refusedKeys.enumerated() {
             plan.refusedKeys[index].error = clearText.masked(key.error)
@@ -60,6 +61,27 @@ extension HiddenValues {
 }
 
 extension StackPlan {
+    /// Lets the tasks reserve their GPUs if a node declares some as generic resources.
+    fileprivate mutating func reserveDeclaredGPUs(_ engine: EngineClient) async throws {
+        guard mayReserveGPUs else { return }
+        let nodes: [Docker.NodeDescription] = try await engine.get(["nodes"], as: [Docker.Node].self)
+            .compactMap(\.Description)
+        func units(of node: Docker.NodeDescription) -> [Docker.GenericResource] {
+            (node.Resources.GenericResources ?? []).filter {
+                ($0.DiscreteResourceSpec?.Kind ?? $0.NamedResourceSpec?.Kind) == Self.gpuResource
+            }
+        }
+        guard let declaring = nodes.first(where: { !units(of: $0).isEmpty }) else { return }
+        reserveGPUs()
+        let cards: [String] = nodes.flatMap { $0.Devices ?? [] }.filter { $0.hasPrefix(DeviceRequest.nvidiaKind) }
+        let named: [String] = nodes.flatMap(units).compactMap(\.NamedResourceSpec?.Value)
+        guard let card = cards.first, !named.contains(where: cards.contains) else { return }
+        let text: String =
+            "node \(declaring.Hostname) declares the generic resource gpu, so tasks reserve that, and do not get "
+            + "\(card): remove that option of its swarmd to share the cards"
+        engine.output.warning(text)
+    }
+
     /// Lets the edition's `x-egress` step back on the nodes that cannot filter, and drops the rule of internal networks
     /// where it closes nothing. Other clusters keep their specs.
     fileprivate mutating func markOptionalEgress(_ engine: EngineClient) async throws {

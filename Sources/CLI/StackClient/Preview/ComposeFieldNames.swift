@@ -21,6 +21,7 @@ enum ComposeFieldNames {
         "CgroupParent": "cgroup_parent", "CpuPeriod": "cpu_period", "CpuQuota": "cpu_quota",
         "CpuRealtimePeriod": "cpu_rt_period", "CpuRealtimeRuntime": "cpu_rt_runtime", "CpuShares": "cpu_shares",
         "CpusetCpus": "cpuset", "DeviceCgroupRules": "device_cgroup_rules",
+        "DeviceRequests": "deploy.resources.reservations.devices", "Runtime": "runtime",
         "Devices": "devices", "IpcMode": "ipc", "OomKillDisable": "oom_kill_disable", "PidMode": "pid",
         "Privileged": "privileged", "ShmSize": "shm_size", "UTSMode": "uts",
     ]

@@ -98,6 +98,10 @@ extension PolicyVerdict {
     /// The service and its x-pre-deploy job, with names in place of the ids of networks, secrets and configs.
     private static func specsByName(_ service: ServicePlan) -> [Docker.ServiceSpec] {
         var spec = service.spec
+        // Deferred devices may not be written at all. If they are, the managers judge that write.
+        if service.defaults?.stated.task.container.host.deviceRequests.isEmpty == true {
+            spec.task.container.host.deviceRequests = []
+        }
         spec.task.networks = service.networks.map {
             NetworkAttachmentSpec(network: NetworkID(value: 0), aliases: $0.aliases)
         }

@@ -63,6 +63,34 @@ extension StackPlan {
         for index in deployed { services[index].appliesStartSteps = known.contains(services[index].spec.name) }
     }
 
+    /// Finds the running services whose requests for devices are as old as their tasks, which have no such device.
+    mutating func deferDevices(_ objects: StackObjects, since last: LastDeployment, _ engine: EngineClient) async throws
+    {
+        let lacking: [Int] = services.indices.filter { index in
+            guard services[index].hasOnceIgnoredDevices, let present = objects.service(named: services[index].spec.name)
+            else { return false }
+            // A service that has gone back from a spec with devices is meant to try again.
+            return [present.Spec, present.PreviousSpec].allSatisfy { spec in
+                let host: Docker.HostConfig? = spec?.TaskTemplate?.ContainerSpec?.HostConfig
+                return host?.DeviceRequests == nil && host?.Runtime == nil
+            }
+        }
+        if lacking.isEmpty { return }
+        let before: StackPlan? = try await engine.lastPlan(ofStack: name)
+        for index in lacking {
+            let spec: ServiceSpec = services[index].spec
+            let known: ServiceSpec? = before?.services.first { $0.spec.name == spec.name }?.spec
+            let isAsBefore: Bool = known?.task.container.host.deviceRequests == spec.task.container.host.deviceRequests
+            // Without kept files, any deployment by an earlier version may have had the request.
+            guard before == nil ? last.inputs?.hadOverride == nil : isAsBefore else { continue }
+            services[index].deferDevices()
+            let text: String =
+                "service \(spec.name) runs without the GPU or CDI device that its files ask for, and gets it with the "
+                + "next change that replaces its tasks, such as a new variable"
+            engine.output.warning(text)
+        }
+    }
+
     /// See ``StackObjects/idleProfiles``.
     func idleProfiles(_ engine: EngineClient) async throws -> Set<String> {
         let profiles = Set(services.map(\.spec.task.container.host.appArmorProfile)).subtracting([""])

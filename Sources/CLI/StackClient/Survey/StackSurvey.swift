@@ -42,6 +42,8 @@ struct StackSurvey {
         async let keepers = isNew ? [] : engine.servicesWithVolumes()
         try await plan.deferUserNamespaces(objects, engine)
         try await plan.deferStartSteps(objects, engine)
+        origin = try await origins.first?.origin ?? StackOrigin()
+        try await plan.deferDevices(objects, since: LastDeployment(before: plan, by: policy.way, origin), engine)
         try await ContainerAliases(policy: policy, engine: engine).admit(in: &plan, objects)
         var verdict = try await PolicyVerdict(on: plan, removing: objects.removals(for: plan, policy), engine)
         try await verdict?.dropRefusedSteps(of: &plan, objects, policy, engine)
@@ -56,7 +58,6 @@ struct StackSurvey {
         }
         try plan.checkLogDrivers(objects)
         try await plan.checkVolumes(objects, engine)
-        origin = try await origins.first?.origin ?? StackOrigin()
         if plan.kept != nil { plan.origin = origin.after(plan, by: policy.way) }
         (self.plan, self.policy, self.objects, self.verdict) = (plan, policy, objects, verdict)
     }

@@ -62,6 +62,7 @@ enum PrettyInspection {
                 ("memory", description?.Resources.MemoryBytes.map(Humanize.memory) ?? ""),
                 ("version", description?.Engine.EngineVersion ?? ""),
             ]
+            if let devices = description?.Devices { lines.append(("devices", devices.joined(separator: ", "))) }
             lines += (node.Status.Conditions ?? []).map {
                 ("conditions.\($0.Kind)", "\($0.Measured); began \(ago($0.Since))")
             }

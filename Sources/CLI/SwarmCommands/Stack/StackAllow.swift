@@ -101,7 +101,7 @@ struct AllowanceOptions: ParsableArguments {
     @Option(help: help("A repository for backups", "location")) var backup: [String] = []
     @Option(help: help("A log driver that sends lines to a collector", "name")) var logDriver: [String] = []
     @Option(help: help("A capability beyond the default set", "name")) var capability: [String] = []
-    @Option(help: help("A device, or a kind of generic resource", "path")) var device: [String] = []
+    @Option(help: help("A device's path or CDI name, or a kind of generic resource", "path")) var device: [String] = []
     @Option(help: help("One of " + HostSetting.allCases.map(\.rawValue).joined(separator: ", "), "name"))
     var setting: [String] = []
     @Flag(help: "Let tasks run on managers, although the cluster has workers") var managers = false

@@ -67,6 +67,17 @@ extension Confinement {
             }
             findings.need(.device, device.path, "it uses the device \(device.path)")
         }
+        for name in Set(host.deviceRequests.flatMap(possibleNames(of:))).sorted() {
+            findings.need(.device, name, "it uses the device \(name)")
+        }
+    }
+
+    /// The devices that a request could get: a request for any GPU gets another kind on some nodes.
+    private func possibleNames(of request: DeviceRequest) -> [String] {
+        let offers: [[String]] = tables.nodes.sorted.compactMap(\.description?.deviceNames).filter { !$0.isEmpty }
+        return (offers.isEmpty ? [[]] : offers).flatMap { offered in
+            DeviceRequest(kind: request.kind(among: offered), choice: request.choice).names(among: [])
+        }
     }
 
     /// Checks the settings that put the container before its neighbors.

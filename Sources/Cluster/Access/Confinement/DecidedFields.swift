@@ -70,6 +70,7 @@ extension HostSettings: DecidedFields {
         (to.cpus, to.memoryNodes) = (from.cpus, from.memoryNodes)
         // Checked.
         (to.isPrivileged, to.devices, to.devicePermissions) = (from.isPrivileged, from.devices, from.devicePermissions)
+        to.deviceRequests = from.deviceRequests
         (to.sharesProcesses, to.sharesHostname) = (from.sharesProcesses, from.sharesHostname)
         (to.interProcess, to.systemCalls) = (from.interProcess, from.systemCalls)
         (to.maskedPaths, to.readOnlyPaths) = (from.maskedPaths, from.readOnlyPaths)

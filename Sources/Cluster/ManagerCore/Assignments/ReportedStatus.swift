@@ -103,6 +103,11 @@ extension NodeDescription {
         description.setVolumes(volumes, removed: removedVolumes, after: stored)
         description.frontDoor = frontDoor.bounded(in: tables)
         description.routes = routes?.bounded
+        let names: [String] = deviceNames.filter { $0.count <= DeviceRequest.textCharacters }
+        description.deviceNames = Array(names.prefix(DeviceRequest.maximumCount))
+        description.deviceFaults = deviceFaults.prefix(DeviceRequest.maximumFaults).map {
+            String($0.prefix(DeviceRequest.textCharacters))
+        }
         // A daemon that has just started has not measured yet, so only heartbeats change the conditions.
         description.conditions = stored?.description?.conditions ?? []
         description.backups = stored?.description?.backups
@@ -121,6 +126,9 @@ extension Change {
         case .observeNode(let id, let status, var description):
             // For 0.9.0: it knows no old copies.
             description?.oldCopies = []
+            // For 0.9.0: it knows no CDI files.
+            description?.deviceNames = []
+            description?.deviceFaults = []
             return .observeNode(id, status, description)
         case .create, .update, .delete: return self
         }

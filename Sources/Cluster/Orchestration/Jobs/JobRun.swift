@@ -68,7 +68,7 @@ struct JobRun {
     func nodesToDo(_ service: Service, _ tables: ClusterTables) -> [NodeID] {
         let isNewest = version == service.taskVersion
         return tables.nodes.sorted.filter { node in
-            guard node.isAvailable, node.satisfies(service.spec.task.placement) else { return false }
+            guard node.isAvailable, node.canStart(service.spec.task) else { return false }
             if let outcome = outcomes[.node(node.id)] { return !outcome.isSettled && !outcome.isUnderWay }
             return isNewest && service.job?.startedAt.map { node.meta.createdAt <= $0 } ?? false
         }.map(\.id)

@@ -318,9 +318,14 @@ private struct Pass {
             remove(active[key].filter(\.status.state.isTerminal))
         }
         for node in tables.nodes.sorted {
-            let isFit = node.satisfies(service.spec.task.placement)
             let tasks = active[.node(node.id)]
-            if tasks.isEmpty, isFit, node.isAvailable, !batch.isFull {
+            let canStart: Bool = node.canStart(service.spec.task)
+            // A task keeps the devices that it has got, even if their file has disappeared since.
+            let isFit: Bool =
+                canStart
+                || node.satisfies(service.spec.task.placement)
+                    && tasks.allSatisfy { $0.spec.container.neededDevices == service.spec.task.container.neededDevices }
+            if tasks.isEmpty, canStart, node.isAvailable, !batch.isFull {
                 fill(.node(node.id), &random)
             } else if !isFit {
                 for task in tasks { batch.add(.update(task.desiring(.shutdown))) }

@@ -69,7 +69,7 @@ public struct RestartsLoop: CachingLoop {
             return
         }
         if task.slot == 0 {
-            guard let node, node.isAvailable, node.satisfies(service.spec.task.placement) else { return }
+            guard let node, node.isAvailable, node.canStart(service.spec.task) else { return }
         }
         var policy = isOutdated ? task.spec.restart : service.spec.task.restart
         // The successor is the slot's first task of a newer version, which has its own attempts.

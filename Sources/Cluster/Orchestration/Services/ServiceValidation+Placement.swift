@@ -86,6 +86,23 @@ extension ServiceValidation {
         }
     }
 
+    /// Refuses a new or changed request that no node can serve. A node that is down counts by its last report.
+    static func checkDevices(_ spec: ServiceSpec, _ former: ServiceSpec?, _ tables: ClusterTables) throws(Failure) {
+        let requests: [DeviceRequest] = spec.task.container.neededDevices
+        // For 0.9.0: no report of devices is stored yet, and the refusal of new fields names the older nodes.
+        guard tables.isUpgraded else { return }
+        guard !requests.isEmpty, requests != former?.task.container.neededDevices else { return }
+        let nodes: [Node] = tables.nodes.sorted
+        if nodes.contains(where: { $0.missingDevice(of: requests) == nil }) { return }
+        let best: NodeDescription? = nodes.compactMap(\.description).max { $0.deviceNames.count < $1.deviceNames.count }
+        guard let name = requests.firstMissing(among: best?.deviceNames ?? []) else { return }
+        let remedy: String = DeviceRequest.remedy(forMissing: name, among: best?.deviceNames ?? [])
+        let faults: [String] = nodes.compactMap { node in
+            node.description?.deviceFaults.first.map { "; node \(node.hostname) cannot use \($0)" }
+        }
+        throw refuse("service \(spec.name): no node has the device \(name): \(remedy)\(faults.first ?? "")")
+    }
+
     static func checkMemberGroup(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let label = MemberGroup.label
         guard let name = spec.labels[label], name != former?.labels[label] else { return }

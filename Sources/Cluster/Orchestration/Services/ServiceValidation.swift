@@ -28,6 +28,7 @@ public enum ServiceValidation {
         try checkDisconnect(spec, existing?.spec)
         try checkVolumePolicies(spec, existing?.spec, tables)
         try checkHomes(spec, existing?.spec, tables)
+        try checkDevices(spec, existing?.spec, tables)
         try checkMemberGroup(spec, existing?.spec)
         try checkNames(spec, existing?.spec)
         try checkAutoscaling(spec, existing?.spec, tables)

@@ -30,7 +30,7 @@ extension ClusterTables {
         }
         var hasOther = false
         nodes.forEachUnordered { node in
-            if node.isAvailable, !rejecting.contains(node.id), node.satisfies(service.spec.task.placement) {
+            if node.isAvailable, !rejecting.contains(node.id), node.canStart(service.spec.task) {
                 hasOther = true
             }
         }

@@ -347,7 +347,7 @@ struct UpdatePass {
             let free = tables.nodes.sorted.filter { $0.isAvailable && !used.contains($0.id) }
             // A node that another slot has just left is not free: that slot's new task is about to take it.
             let unplaced = progress.slots.flatMap(\.current).count(where: \.isUnassigned)
-            if free.count(where: { $0.satisfies(service.spec.task.placement) }) > unplaced { return nil }
+            if free.count(where: { $0.canStart(service.spec.task) }) > unplaced { return nil }
         }
         return slots.filter { node(of: $0) == own }
     }

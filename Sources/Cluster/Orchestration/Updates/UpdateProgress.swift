@@ -83,7 +83,7 @@ struct UpdateProgress {
             }
             if case .node(let id) = key {
                 // `NodesLoop` and `ReplicasLoop` handle tasks on ineligible nodes.
-                guard let node = tables.nodes[id], node.isAvailable, node.satisfies(service.spec.task.placement) else {
+                guard let node = tables.nodes[id], node.isAvailable, node.canStart(service.spec.task) else {
                     continue
                 }
             }

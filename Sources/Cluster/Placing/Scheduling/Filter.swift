@@ -3,14 +3,14 @@ import LoopCore
 
 /// Why a node cannot take a task, in the order in which the checks run.
 public enum Filter: Int, CaseIterable, Comparable, Sendable {
-    case ready, resources, constraints, platforms, hostPorts, maxReplicas, affinity, overlay, paths
+    case ready, resources, constraints, platforms, hostPorts, maxReplicas, affinity, overlay, paths, devices
 
     public static func < (a: Filter, b: Filter) -> Bool { a.rawValue < b.rawValue }
 
     /// Whether the filter depends on other tasks, so that its answer may change within a round.
     var concernsLoad: Bool {
         switch self {
-        case .ready, .constraints, .platforms: false
+        case .ready, .constraints, .platforms, .devices: false
         case .resources, .hostPorts, .maxReplicas, .affinity, .overlay, .paths: true
         }
     }
@@ -26,6 +26,7 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
         case .hostPorts: "host-mode port already in use on \(plural)"
         case .maxReplicas: "max replicas per node limit exceed"
         case .paths: "its files or devices are missing on \(plural)"
+        case .devices: "a requested device is missing on \(plural)"
         case .affinity: "affinity to other services not satisfied on \(plural)"
         case .overlay: "\(plural) not reachable through the overlay network"
         }
@@ -37,6 +38,7 @@ public struct Demand: Sendable {
     let reservations: Resources
     public let placement: Placement
     public let hostPorts: [OccupiedPort]
+    let devices: [DeviceRequest]
 
     public init(_ task: ClusterTask) {
         self.init(task.spec, ports: task.ports)
@@ -46,6 +48,7 @@ public struct Demand: Sendable {
         reservations = spec.reservations
         placement = spec.placement
         hostPorts = OccupiedPort.all(of: ports)
+        devices = spec.container.neededDevices
     }
 
     /// The first filter that rejects the node; nil if it fits.
@@ -66,7 +69,7 @@ public struct Demand: Sendable {
     }
 
     private var isSelective: Bool {
-        !placement.constraints.isEmpty || placement.avoidsManagers || !placement.platforms.isEmpty
+        !placement.constraints.isEmpty || placement.avoidsManagers || !placement.platforms.isEmpty || !devices.isEmpty
     }
 
     /// Why the node can never take the task, whatever its load; nil if it can.
@@ -75,6 +78,6 @@ public struct Demand: Sendable {
             return .constraint(constraint)
         }
         if !node.runsImage(of: placement) { return .platform(of: placement.platforms) }
-        return nil
+        return node.missingDevice(of: devices).map { .lacksDevice($0) }
     }
 }

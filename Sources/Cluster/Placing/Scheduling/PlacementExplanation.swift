@@ -15,6 +15,8 @@ public enum PlacementObstacle: Hashable, Sendable {
     case replicaLimit(UInt64)
     /// Another node has the source of a bind, or a device, and this one does not.
     case lacksPath
+    /// The node's CDI files have no device of this qualified name.
+    case lacksDevice(String)
     /// The node has no task of a service that an affinity requires.
     case lacksCompany(String)
     case unwantedCompany(String)
@@ -30,6 +32,7 @@ public enum PlacementObstacle: Hashable, Sendable {
         case .hostPort: .hostPorts
         case .replicaLimit: .maxReplicas
         case .lacksPath: .paths
+        case .lacksDevice: .devices
         case .lacksCompany, .unwantedCompany: .affinity
         case .cutOff: .overlay
         }
@@ -55,6 +58,7 @@ extension PlacementObstacle: CustomStringConvertible {
         case .hostPort(let port, let kind): "has port \(port)/\(kind) in use"
         case .replicaLimit(let limit): "has \(limit) tasks of the service, the maximum per node"
         case .lacksPath: "lacks its files or devices"
+        case .lacksDevice(let name): "has no device \(name)"
         case .lacksCompany(let service): "has no task of \(service)"
         case .unwantedCompany(let service): "has a task of \(service)"
         case .cutOff: "is not reachable through the overlay network"

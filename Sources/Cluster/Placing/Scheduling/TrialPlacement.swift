@@ -236,7 +236,7 @@ private struct Slots {
         } else {
             for node in tables.nodes.sorted {
                 let tasks = active[.node(node.id)]
-                let isFit = node.isAvailable && node.satisfies(service.spec.task.placement)
+                let isFit = node.isAvailable && node.canStart(service.spec.task)
                 let staying = isFit ? tasks.first(where: stays) : nil
                 leaving += tasks.filter { $0.id != staying?.id }
                 if staying != nil { kept += 1 } else if isFit { open.append(.node(node.id)) }

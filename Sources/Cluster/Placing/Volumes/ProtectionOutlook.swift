@@ -22,7 +22,7 @@ extension ClusterTables {
             warnings.append("the label \(label) has no effect on a service or container: give it to the volume")
         }
         guard spec.standbyInterval != nil else { return warnings }
-        let places = nodes.sorted.filter { $0.isAvailable && $0.satisfies(spec.task.placement) }
+        let places = nodes.sorted.filter { $0.isAvailable && $0.canStart(spec.task) }
         if places.count == 1 {
             warnings.append(
                 "service \(spec.name) can have no standby copy, because \(places[0].hostname) is the only active node on which "

@@ -11,6 +11,7 @@ package struct Problem: Hashable, Sendable {
         case deploymentFailed, sourceUnreachable
         case hostUnserved, routeFailing, portTaken
         case subnetOverlap, tunMissing
+        case deviceFileBroken
         case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
@@ -50,6 +51,7 @@ package struct Problem: Hashable, Sendable {
             case .dataLost: "data-lost"
             case .unsavedData: "unsaved-data"
             case .tunMissing: "tun-missing"
+            case .deviceFileBroken: "device-file-broken"
             case .mountMissing: "mount-missing"
             case .secondServer: "second-server"
             case .condition(let kind): "node-\(kind)"

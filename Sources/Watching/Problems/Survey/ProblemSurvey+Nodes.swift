@@ -11,6 +11,7 @@ extension ProblemSurvey {
 
     func ofNodes() -> [Problem] {
         var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) ?? promotion(of: $0) } + ofConditions()
+        found += nodes.compactMap(deviceFiles(of:))
         if let majority = majority() { found.append(majority) }
         if let upgrade = upgrade() { found.append(upgrade) }
         return found
@@ -72,6 +73,18 @@ extension ProblemSurvey {
             since: nil)
         problem.details = [.open(node.status.message)]
         problem.remedies = [Docker.Remedy("On the second machine", .forceLeave)]
+        return problem
+    }
+
+    private func deviceFiles(of node: Node) -> Problem? {
+        guard node.status.state == .ready, let faults = node.description?.deviceFaults, !faults.isEmpty else {
+            return nil
+        }
+        let name: String = tables.shownName(of: node.id)
+        var problem = Problem(
+            .deviceFileBroken, .warning, of: .node(node.id), name: name, "Node \(name) cannot use a CDI file",
+            since: nil)
+        problem.details = faults.map { .open($0) } + [.open("Generate the file again, or remove it")]
         return problem
     }
 

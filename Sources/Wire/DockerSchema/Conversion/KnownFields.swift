@@ -150,7 +150,7 @@ extension KnownField {
         "Privileged Devices DeviceCgroupRules PidMode IpcMode UTSMode UsernsMode CgroupnsMode ShmSize MaskedPaths "
             + "ReadonlyPaths CpuShares CpuQuota CpuPeriod CpusetCpus CpusetMems OomKillDisable BlkioWeight "
             + "BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps BlkioDeviceWriteIOps "
-            + "CpuRealtimePeriod CpuRealtimeRuntime CgroupParent")
+            + "CpuRealtimePeriod CpuRealtimeRuntime CgroupParent DeviceRequests Runtime")
 
     private static let mounts = list(
         "Type Source Target ReadOnly",

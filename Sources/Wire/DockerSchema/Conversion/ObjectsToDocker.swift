@@ -41,6 +41,7 @@ extension Docker.NodeDescription {
             Plugins: Docker.PluginDescription.builtIn)
         TLSInfo = authority.flatMap { Docker.TLSInfo(description.certificate, $0) }
         Shortfalls = (description.routes?.shortfalls ?? []).filter { $0.service == nil }.map(\.kind.name).nonEmpty
+        Devices = description.deviceNames.nonEmpty
         let own = (description.volumes ?? []).filter { $0.copy == nil }
         ServicesWithVolumes = Set(own.compactMap(\.service)).sorted().map(\.description).nonEmpty
     }

@@ -36,6 +36,8 @@ extension Docker {
         public var ServicesWithVolumes: [String]?
         /// Not in Docker's API: what the machine cannot give to containers, such as `memory-limit`.
         public var Shortfalls: [String]?
+        /// Not in Docker's API: the qualified names of the devices in its CDI files.
+        public var Devices: [String]?
     }
 
     public struct Platform: Codable, Hashable, Sendable {

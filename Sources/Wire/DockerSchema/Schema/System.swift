@@ -31,6 +31,12 @@ extension Docker {
         public init() {}
     }
 
+    public struct DeviceInfo: Codable, Hashable, Sendable {
+        public var Source: String = "cdi"
+        public var ID: String
+        public init(ID: String) { self.ID = ID }
+    }
+
     public struct Info: Codable, Hashable, Sendable {
         public var ID: String = ""
         public var Name: String = ""
@@ -71,6 +77,7 @@ extension Docker {
         public var ServerVersion: String = ""
         public var DefaultRuntime: String = ""
         public var Runtimes: [String: Empty] = [:]
+        public var DiscoveredDevices: [DeviceInfo]?
         public var LiveRestoreEnabled: Bool = false
         public var Isolation: String = ""
         public var InitBinary: String = ""

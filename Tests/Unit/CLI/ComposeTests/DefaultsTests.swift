@@ -115,8 +115,8 @@ import Testing
     }
 
     @Test func aRuntimeThatIsNoSandboxStaysAWarning() throws {
-        #expect(try warnings(webFile("runtime: nvidia")).count == 1)
-        #expect(try refusals(webFile("runtime: nvidia")).isEmpty)
+        #expect(try warnings(webFile("runtime: crun")).count == 1)
+        #expect(try refusals(webFile("runtime: crun")).isEmpty)
     }
 
     @Test func ownAndUnsupportedKeysPass() throws {

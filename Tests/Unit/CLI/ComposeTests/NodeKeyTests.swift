@@ -5,12 +5,14 @@ import Testing
 /// Single-host Compose keys that a cluster can honour.
 @Suite struct NodeKeyTests {
     private func gpus(_ lines: String) throws -> (reserved: [GenericResource], warnings: [String]) {
-        let plan = try load(webFile(lines))
+        var plan = try load(webFile(lines))
+        plan.reserveGPUs()
         let service = try #require(plan.services.first)
+        #expect(service.spec.task.container.host.deviceRequests.isEmpty)
         return (service.spec.task.reservations.generic, plan.warnings.map(\.description))
     }
 
-    @Test func gpusAreReservedAsGenericResources() throws {
+    @Test func gpusAreReservedWhereANodeDeclaresThem() throws {
         let two = [GenericResource(kind: "gpu", amount: .count(2))]
         for lines in [
             "gpus: 2", "gpus: [{driver: nvidia, count: 2}]",

@@ -48,6 +48,22 @@ import Testing
         #expect(replaced.update.order == .startFirst && replaced.task.container.labels[FirstAnswer.label] != nil)
     }
 
+    @Test(arguments: ["runtime: nvidia", "devices: [nvidia.com/gpu=all]", "runtime: nvidia" + without])
+    func devicesThatWereIgnoredWaitForNewTasks(keys: String) throws {
+        var old = try service(keys)
+        old.spec.task.container.host.deviceRequests = []
+        func deferred(_ keys: String) throws -> ServicePlan {
+            var new = try service(keys)
+            #expect(new.hasOnceIgnoredDevices)
+            new.deferDevices()
+            return new
+        }
+        #expect(try written(deferred(keys), over: old) == nil)
+        let scaled = try written(deferred(keys + ", deploy: {replicas: 2}"), over: old)
+        #expect(scaled?.task.container.host.deviceRequests.count == 0)
+        #expect(try written(deferred(keys + ", user: a"), over: old)?.task.container.host.deviceRequests.count == 1)
+    }
+
     @Test func aValueThatIsNoLongerStatedGivesWayAtOnce() throws {
         let old = try service("x-schedule: '@daily', restart: 'on-failure:7'")
         #expect(try written(service("x-schedule: '@daily'"), over: old)?.task.restart.maxAttempts == 2)

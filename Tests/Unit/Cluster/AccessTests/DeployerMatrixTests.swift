@@ -168,6 +168,10 @@ import Testing
                 $0.task.container.host.devices = [HostDevice(path: "/dev/fuse", target: "/f")]
             },
             never { $0.task.container.host.devices = [HostDevice(path: "/dev/dri/../vda", target: "/f")] },
+            needs(.device, "nvidia.com/gpu=all") {
+                $0.task.container.host.deviceRequests = [DeviceRequest(kind: "", choice: .all)]
+            },
+            needs(.device, "nvidia.com/gpu=all") { $0.task.container.host.deviceRequests = [.ofRuntime] },
             setting("device_cgroup_rules") {
                 $0.devicePermissions = [DevicePermission(.block, major: nil, minor: nil, access: .all)]
             },

@@ -21,6 +21,59 @@ import Testing
         [GenericResource(kind: kind, amount: .count(count))]
     }
 
+    private func offer(_ names: [String], on index: Int, in world: inout World) throws {
+        let node = try #require(world.tables.nodes[world.nodeIDs[index]])
+        try describe(node, in: &world) { $0.deviceNames = names.map { "nvidia.com/gpu=\($0)" } }
+    }
+
+    private func askForCards(_ count: UInt32, in spec: inout ServiceSpec) {
+        spec.task.container.host.deviceRequests = [DeviceRequest(kind: "", choice: .first(count: count))]
+    }
+
+    @Test func tasksWaitForANodeWithTheirDeviceAndShareIt() throws {
+        var world = try World(nodes: 3)
+        let web = try world.service(mode: .replicated(3)) { askForCards(1, in: &$0) }
+        for slot in 1...3 as ClosedRange<UInt64> { try world.task(of: web, slot: slot, .pending) }
+        try world.run(.scheduling)
+        let reasons = Set(world.active(web).map(\.status.error))
+        #expect(reasons == ["no suitable node (a requested device is missing on 3 nodes)"])
+        try offer(["0"], on: 1, in: &world)
+        try world.run(.scheduling)
+        #expect(world.active(web).map(\.nodeID) == Array(repeating: world.nodeIDs[1], count: 3))
+    }
+
+    @Test func aGlobalServiceRunsWhereItsDeviceIsAndOutlastsItsFile() throws {
+        var world = try World(nodes: 3)
+        try offer(["0"], on: 2, in: &world)
+        let web = try world.service(mode: .global) { askForCards(1, in: &$0) }
+        try world.run(.replicas)
+        let tasks = world.active(web)
+        #expect(tasks.map(\.nodeID) == [world.nodeIDs[2]])
+        try offer([], on: 2, in: &world)
+        try world.run(.replicas)
+        try world.run(.nodes)
+        #expect(world.active(web) == tasks)
+    }
+
+    @Test func onlyANewRequestNeedsANodeWithTheDevice() throws {
+        var world = try World(nodes: 2)
+        let web = try world.service { askForCards(1, in: &$0) }
+        func refusal(_ spec: ServiceSpec, of existing: Service?) -> String? {
+            do throws(Failure) { try ServiceValidation.checkDevices(spec, existing?.spec, world.tables) } catch {
+                return error.message
+            }
+            return nil
+        }
+        #expect(refusal(web.spec, of: web) == nil)
+        #expect(refusal(web.spec, of: nil)?.contains("nvidia-ctk cdi generate") == true)
+        try offer(["0"], on: 1, in: &world)
+        #expect(refusal(web.spec, of: nil) == nil)
+        var two = web.spec
+        askForCards(2, in: &two)
+        let text = "service web: no node has the device nvidia.com/gpu=1: the known ones are nvidia.com/gpu=0"
+        #expect(refusal(two, of: web) == text)
+    }
+
     @Test func genericResourcesAreAssignedExclusively() throws {
         var world = try World(nodes: 2)
         let node = try #require(world.tables.nodes[world.nodeIDs[1]])

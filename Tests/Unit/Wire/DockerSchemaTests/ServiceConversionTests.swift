@@ -245,6 +245,7 @@ enum Samples {
             HostDevice(path: "/dev/dri", target: "/dev/dri"),
             HostDevice(path: "/dev/a", target: "/dev/b", access: .read),
         ]
+        host.deviceRequests = [DeviceRequest(kind: "a.com/card", choice: .named(["0"])), .ofRuntime]
         host.devicePermissions = [
             DevicePermission(.character, major: 13, minor: nil, access: .all),
             DevicePermission(.any, major: nil, minor: nil, access: [.read, .makeNode]),

@@ -11,11 +11,11 @@ struct IsolationOptions: ParsableArguments {
     @Option(
         help: "Security option: seccomp=FILE, seccomp=unconfined, apparmor=PROFILE or no-new-privileges; repeatable")
     var securityOpt: [String] = []
-    @Option(help: "Add a host device: HOST-PATH[:CONTAINER-PATH][:rwm]; repeatable") var device: [String] = []
+    @Option(help: "Add a host device: HOST-PATH[:CONTAINER-PATH][:rwm], or a CDI name; repeatable") var device:
+        [String] = []
     @Option(help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'; repeatable")
     var deviceCgroupRule: [String] = []
-    /// The hidden options are passed on, so that the daemon rejects unsupported values with a specific error.
-    @Option(help: .hidden) var gpus: [String] = []
+    @Option(help: "GPUs to share: all, a number, or device=ID; repeatable") var gpus: [String] = []
     @Option(help: "Kernel parameter: KEY=VALUE; repeatable") var sysctl: [String] = []
     @Option(
         help: "IPC namespace: private, shareable, host, none or container:NAME",
@@ -25,7 +25,8 @@ struct IsolationOptions: ParsableArguments {
     @Option(help: "User namespace: auto for one of its own, preferred, required, or host") var userns: String?
     @Option(help: "Cgroup namespace: only private is supported") var cgroupns: String?
     @Option(help: "Parent cgroup of the container, such as /batch or batch.slice") var cgroupParent: String?
-    @Option(help: .hidden) var runtime: String?
+    @Option(help: "Only nvidia, which gives the GPUs that NVIDIA_VISIBLE_DEVICES names") var runtime: String?
+    /// This hidden option is passed on, so that the daemon rejects unsupported values with a specific error.
     @Option(help: .hidden) var isolation: String?
 
     func apply(to host: inout Docker.HostConfig, _ surroundings: Surroundings) throws {
@@ -38,19 +39,10 @@ struct IsolationOptions: ParsableArguments {
             host.MaskedPaths = []
             host.ReadonlyPaths = []
         }
-        let (named, paths) = (
-            device.filter(DeviceFlag.isQualifiedName), device.filter { !DeviceFlag.isQualifiedName($0) }
-        )
+        let paths: [String] = device.filter { !DeviceFlag.isQualifiedName($0) }
         host.Devices = try paths.flatMap { try DeviceFlag.parse($0, surroundings) }.nonEmptyList
         host.DeviceCgroupRules = deviceCgroupRule.nonEmptyList
-        var requests = try gpus.map(GPUFlag.parse)
-        if !named.isEmpty {
-            var request = Docker.DeviceRequest()
-            request.Driver = "cdi"
-            request.DeviceIDs = named
-            requests.append(request)
-        }
-        host.DeviceRequests = requests.nonEmptyList
+        host.DeviceRequests = try GPUFlag.requests(gpus, devices: device).nonEmptyList
         host.Sysctls = sysctl.isEmpty ? nil : try FlagValue.pairs(sysctl)
         host.IpcMode = ipc
         host.PidMode = try namespace("pid", pid, ["host"], ofContainers: true)

@@ -112,13 +112,16 @@ struct HostOptions: ParsableArguments {
 
 /// The devices of a new service's containers.
 struct DeviceOptions: ParsableArguments {
-    @Option(help: "Add a device of the node: HOST-PATH[:CONTAINER-PATH][:rwm]; repeatable") var device: [String] = []
+    @Option(help: "Add a device of the node: HOST-PATH[:CONTAINER-PATH][:rwm], or a CDI name; repeatable")
+    var device: [String] = []
+    @Option(help: "GPUs to share: all, a number, or device=ID; repeatable") var gpus: [String] = []
     @Option(help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'; repeatable")
     var deviceCgroupRule: [String] = []
 
     func apply(to container: inout Docker.ContainerSpec) throws {
         try container.changeHost { host in
-            host.Devices = try device.map(DeviceFlag.ofNodes).nonEmptyList
+            host.Devices = try DeviceFlag.ofNodes(device).nonEmptyList
+            host.DeviceRequests = try GPUFlag.requests(gpus, devices: device).nonEmptyList
             host.DeviceCgroupRules = deviceCgroupRule.nonEmptyList
         }
     }
@@ -128,9 +131,11 @@ struct DeviceOptions: ParsableArguments {
 struct DeviceChanges: ParsableArguments {
     @Option(
         name: [.customLong("device-add"), .customLong("device")],
-        help: "Add a device of the node: HOST-PATH[:CONTAINER-PATH][:rwm]")
+        help: "Add a device of the node: HOST-PATH[:CONTAINER-PATH][:rwm], or a CDI name")
     var deviceAdd: [String] = []
-    @Option(help: "Remove a device, by its path in the container") var deviceRm: [String] = []
+    @Option(help: "Remove a device, by its path in the container or its CDI name") var deviceRm: [String] = []
+    @Option(help: "GPUs to share: all, a number, or device=ID; replaces all GPUs and CDI devices, and 0 removes them")
+    var gpus: [String] = []
     @Option(
         name: [.customLong("device-cgroup-rule-add"), .customLong("device-cgroup-rule")],
         help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'")
@@ -140,8 +145,18 @@ struct DeviceChanges: ParsableArguments {
     func apply(to container: inout Docker.ContainerSpec) throws {
         try container.changeHost { host in
             host.Devices = try ListChange.keyed(
-                host.Devices, adding: try deviceAdd.map(DeviceFlag.ofNodes), removing: deviceRm, by: "device-rm"
+                host.Devices, adding: try DeviceFlag.ofNodes(deviceAdd),
+                removing: deviceRm.filter { !DeviceFlag.isQualifiedName($0) }, by: "device-rm"
             ) { $0.PathInContainer ?? "" }
+            if !gpus.isEmpty {
+                host.DeviceRequests = try GPUFlag.requests(gpus, devices: [])
+                host.Runtime = nil
+            }
+            // The managers give each CDI name a request of its own.
+            host.DeviceRequests = try ListChange.keyed(
+                host.DeviceRequests, adding: try deviceAdd.flatMap { try GPUFlag.requests([], devices: [$0]) },
+                removing: deviceRm.filter(DeviceFlag.isQualifiedName), by: "device-rm"
+            ) { $0.DeviceIDs?.first ?? "" }
             host.DeviceCgroupRules = try ListChange.keyed(
                 host.DeviceCgroupRules, adding: deviceCgroupRuleAdd, removing: deviceCgroupRuleRm,
                 by: "device-cgroup-rule-rm"
@@ -160,11 +175,13 @@ extension Docker.ContainerSpec {
 }
 
 extension DeviceFlag {
-    /// Parses a device of the nodes. Patterns are rejected, because the nodes' devices cannot be listed here.
-    fileprivate static func ofNodes(_ text: String) throws -> Docker.DeviceMapping {
-        guard !isQualifiedName(text) else {
-            throw CommandFailure("device \"\(text)\": CDI devices are not supported: use the device's path")
-        }
+    /// Parses those that are no CDI names.
+    fileprivate static func ofNodes(_ texts: [String]) throws -> [Docker.DeviceMapping] {
+        try texts.filter { !isQualifiedName($0) }.map { try ofNode($0) }
+    }
+
+    /// Patterns are rejected, because the nodes' devices cannot be listed here.
+    private static func ofNode(_ text: String) throws -> Docker.DeviceMapping {
         var elsewhere = Surroundings.current
         elsewhere.devices = { folder in
             throw CommandFailure(

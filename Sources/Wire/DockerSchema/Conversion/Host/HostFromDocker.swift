@@ -1,5 +1,5 @@
-import ClusterModel
-import Primitives
+package import ClusterModel
+package import Primitives
 import SettingParsers
 
 extension ClusterModel.HostSettings {
@@ -20,6 +20,8 @@ extension ClusterModel.HostSettings {
             }
             devicePermissions.append(permission)
         }
+        for request in docker.DeviceRequests ?? [] { deviceRequests += try request.translated() }
+        if docker.Runtime == DeviceRequest.runtimeName { deviceRequests.addRuntime() }
         try readNamespaces(docker, isPlain: isPlain)
         if let size = docker.ShmSize, size < 0 { throw Failure(.invalidArgument, "SHM size can not be less than 0") }
         sharedMemoryBytes = docker.ShmSize ?? 0
@@ -180,23 +182,35 @@ extension Docker.HostConfig {
                 "containers share the space on the node's disk")
         }
         if let runtime = Runtime, !Docker.runtimeNames.contains(runtime) {
-            try refuse("Runtime", runtime, "this node only has \(Docker.runtimeName)")
+            try refuse("Runtime", runtime, "use \(Docker.runtimeName) or \(DeviceRequest.runtimeName)")
         }
         if let isolation = Isolation, !["", "default"].contains(isolation) {
             try refuse("Isolation", isolation, "it exists on Windows only")
         }
-        if let request = DeviceRequests?.first {
-            let wish = (request.Capabilities?.flatMap { $0 } ?? []).joined(separator: ",")
+    }
+}
+
+extension Docker.DeviceRequest {
+    /// - Throws: ``Failure`` with code `invalidArgument` unless it asks for GPUs or CDI devices.
+    package func translated() throws(Failure) -> [ClusterModel.DeviceRequest] {
+        let capabilities: [String] = Capabilities?.flatMap { $0 } ?? []
+        guard ClusterModel.DeviceRequest.isMeant(driver: Driver ?? "", capabilities: capabilities) else {
             throw Failure(
                 .invalidArgument,
-                "could not select device driver \"\(request.Driver ?? "")\" with capabilities: [\(wish)]: this node has no "
-                    + "such drivers; use --device with the devices' paths")
+                "could not select device driver \"\" with capabilities: [\(capabilities.joined(separator: ","))]: ask for "
+                    + "the capability gpu, or for a device by its CDI name")
         }
+        if let option = Options?.keys.min() {
+            throw Failure(.invalidArgument, "DeviceRequests: the option \"\(option)\" is not supported: remove it")
+        }
+        return try ClusterModel.DeviceRequest.all(driver: Driver ?? "", count: Count ?? 0, ids: DeviceIDs ?? [])
     }
 }
 
 extension Docker {
     fileprivate static let runtimeName = "container-init"
     /// Docker's names for its default runtime are accepted too.
-    fileprivate static let runtimeNames: Set = ["", runtimeName, "runc", "io.containerd.runc.v2"]
+    fileprivate static let runtimeNames: Set = [
+        "", runtimeName, "runc", "io.containerd.runc.v2", ClusterModel.DeviceRequest.runtimeName,
+    ]
 }

@@ -8,6 +8,8 @@ extension Docker.HostConfig {
         Privileged = host.isPrivileged.ifTrue
         Devices = host.devices.map(Docker.DeviceMapping.init).nonEmpty
         DeviceCgroupRules = host.devicePermissions.map(\.description).nonEmpty
+        DeviceRequests = host.deviceRequests.compactMap(Docker.DeviceRequest.init).nonEmpty
+        Runtime = host.deviceRequests.contains(.ofRuntime) ? ClusterModel.DeviceRequest.runtimeName : nil
         PidMode = host.sharesProcesses ? "host" : nil
         IpcMode =
             switch host.interProcess {
@@ -48,6 +50,17 @@ extension Docker.DeviceMapping {
         PathOnHost = device.path
         PathInContainer = device.target
         CgroupPermissions = device.access.description
+    }
+}
+
+extension Docker.DeviceRequest {
+    package init?(_ request: ClusterModel.DeviceRequest) {
+        guard let written = request.written else { return nil }
+        self.init()
+        Driver = written.driver.nonEmpty
+        Count = written.count
+        DeviceIDs = written.ids.nonEmpty
+        Capabilities = written.driver == ClusterModel.DeviceRequest.qualifiedDriver ? nil : [["gpu"]]
     }
 }
 

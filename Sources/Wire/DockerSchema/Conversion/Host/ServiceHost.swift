@@ -11,8 +11,9 @@ extension Docker.HostConfig {
         "ShmSize", "MaskedPaths", "ReadonlyPaths", "CpuShares", "CpuQuota", "CpuPeriod", "CpusetCpus", "CpusetMems",
         "OomKillDisable", "BlkioWeight", "BlkioWeightDevice", "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
         "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod", "CpuRealtimeRuntime", "CgroupParent",
+        "DeviceRequests", "Runtime",
         // These pass here, so that `rejectUnsupportedOptions` can give a specific reason.
-        "Cgroup", "StorageOpt", "Runtime", "Isolation", "DeviceRequests",
+        "Cgroup", "StorageOpt", "Isolation",
     ]
 
     /// - Throws: ``Failure`` with code `invalidArgument`, naming a field that would have no effect.
