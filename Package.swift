@@ -243,7 +243,7 @@ let core: [Target] = [
     module(
         "Recovering",
         ["Primitives", "ClusterModel", "NodeExchange", "ClusterState", "LoopCore", "Placing", "Orchestration"],
-        for: .size),
+        for: .none),
     tests(
         "Orchestration",
         [
@@ -269,7 +269,7 @@ let core: [Target] = [
             "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterState", "LoopCore", "Placing",
             "Access", "Deploying", "Orchestration", "SourceSchema",
         ],
-        for: .size),
+        for: .none),
     tests(
         "Updating",
         [
@@ -495,7 +495,7 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore",
             "EnginePorts", "EngineCore", "ImageAPI", "EngineAPI", protobuf, grpc, grpcProtobuf,
             grpcTransport, nioCore, nioPosix,
-        ], for: .size),
+        ], for: .none),
     tests(
         "BuildKitAPI",
         [
