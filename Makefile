@@ -383,6 +383,7 @@ lint-deps: ## Install those of shellcheck, ruff, mypy, eslint and actionlint tha
 lint: lint-deps ## Check format, imports, pins, generated code, scripts and documents.
 	Protocols/check.sh
 	Tests/harness/lint/layers.sh
+	Tests/harness/lint/sizes.py
 	Tests/harness/lint/foundation.py
 	Tests/harness/lint/pins.py
 	Tests/harness/lint/linters.py
