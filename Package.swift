@@ -560,7 +560,8 @@ let shells: [Target] = [
     module(
         "WorkerNode",
         [
-            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
+            "DeviceInterface", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages",
+            "AgentCore",
             "ClusterWire", "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore",
             "NodeNetwork", "CLinux", "TreeSync", "Restic", "LogForwarding", "ContainerFiles", "CFanotify",
             "VolumeStore", "TaskLogs", grpc, logging,
@@ -574,7 +575,8 @@ let shells: [Target] = [
     tests(
         "WorkerNode",
         [
-            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
+            "DeviceInterface", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages",
+            "AgentCore",
             "LinuxSystem", "ContainerRuntime", "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding",
             "VolumeStore", "TaskLogs", logging,
         ],

@@ -11,6 +11,9 @@ enum WorkerLimits {
     /// How long a command's container waits for its client, and how often each checks for the other.
     static let commandAttachTimeout = Duration.seconds(60)
     static let commandPollInterval = Duration.milliseconds(10)
+    /// How long after swarmd's start a container waits for its CDI devices, and how often it looks for them.
+    static let lateDeviceTime: Duration = .seconds(180)
+    static let lateDeviceInterval: Duration = .seconds(1)
     /// Delay between attempts to open a session with a manager.
     static let sessionBackoff = Duration.milliseconds(250)
     /// How long the agent stands still for the write of a task's record.

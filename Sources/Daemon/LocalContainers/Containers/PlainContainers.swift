@@ -204,6 +204,7 @@ package actor PlainContainers {
 
     private func launch(_ id: ContainerID) async {
         do {
+            try await awaitDevices(of: id)
             let made = try await made(id).value
             try await maker.start(made)
             running[id] = made.container
@@ -218,6 +219,19 @@ package actor PlainContainers {
             making[id] = nil
             if !isStopped { perform(engine.onStartFailed(id, .init(error), now: Clock.now)) }
         }
+    }
+
+    /// Lets a start by the restart policy wait for devices that come late after a boot, instead of using up its
+    /// attempts. A user gets the error at once.
+    private func awaitDevices(of id: ContainerID) async throws {
+        guard mayAwaitDevices(id), let container = kept[id] else { return }
+        let task: ClusterTask = try maker.task(container)
+        let requests: [DeviceRequest] = task.deviceRequests(environment: task.spec.container.environment)
+        try await maker.host.awaitDevices(requests, of: container.name) { _ in await self.mayAwaitDevices(id) }
+    }
+
+    private func mayAwaitDevices(_ id: ContainerID) -> Bool {
+        !isStopped && !engine.isEnding && engine[id]?.isStartedByUser == false && engine[id]?.record.wish == .running
     }
 
     /// Creates the container without starting its program, so that a client that attaches first sees all output.

@@ -35,7 +35,7 @@ public struct Engine: Sendable {
 
     var containers = ContainerTable()
     /// The machine is going down.
-    private(set) var isEnding = false
+    public private(set) var isEnding = false
 
     public init() {}
 

@@ -39,6 +39,7 @@ public struct ContainerHost: Sendable {
     private let forwarding: LogForwarders
     private let filters = SeccompFilters()
     let log: Logger
+    let begun: Instant = Clock.now
 
     public init(
         of owner: VolumeUser.Kind, runtime: ContainerRuntime, volumes: NodeVolumes, networks: any ContainerNetworks,
@@ -64,6 +65,9 @@ public struct ContainerHost: Sendable {
         let user = VolumeUser(owner, id: plan.containerID, name: plan.task.name)
         do {
             var configuration = try await plan.configuration(with: volumes, for: user)
+            if case let requests = plan.deviceRequests, !requests.isEmpty {
+                try await RequestedDevices.find(requests).apply(to: &configuration)
+            }
             configuration.seccompFilter = try await filters.filter(
                 plan.task.spec.container.host, configuration.capabilities)
             configuration.appArmorProfile = try await appArmorProfile(of: plan.task)

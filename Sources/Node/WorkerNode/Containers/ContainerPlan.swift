@@ -129,6 +129,8 @@ public struct ContainerPlan: Sendable {
         return host
     }
 
+    var deviceRequests: [DeviceRequest] { task.deviceRequests(environment: environment) }
+
     /// The command line, by Docker's rule: the service's command replaces both the image's entrypoint and its command;
     /// `[""]` removes only the entrypoint.
     private var arguments: [String] {

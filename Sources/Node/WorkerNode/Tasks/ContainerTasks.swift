@@ -215,6 +215,10 @@ public final class ContainerTasks: Sendable {
             mountedImages: try await images.layersForMount(imageIDs: mounted), sockets: sockets, node: identity,
             secrets: secrets, configs: configs)
         try TaskFailure.checkingSpec(plan.checkCommand)
+        try await host.awaitDevices(plan.deviceRequests, of: task.name) { missing in
+            steps.awaitDevice(missing: missing)
+            return true
+        }
         try await createFolders(of: own, layers: plan.layers, imageUser: image.config.user)
         let sources = isProvisional ? nil : task.desiredState < .running ? try await boundSources(of: own) : []
         // Remove leftovers of an interrupted attempt.

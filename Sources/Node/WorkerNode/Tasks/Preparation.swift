@@ -13,6 +13,7 @@ final class Preparation: Sendable {
         case rateLimit(registry: String)
         /// Mounting, filling and binding these volumes. Each of the three can block on a share's server.
         case volumes([String])
+        case device(missing: String)
     }
 
     private let current = Mutex<(step: Step, since: Instant)?>(nil)
@@ -22,6 +23,11 @@ final class Preparation: Sendable {
 
     /// Replaces the step with one that continues it, and keeps the time at which it began.
     func proceed(to step: Step) { current.withLock { $0?.step = step } }
+
+    /// Begins the wait for a device, or updates what is missing.
+    func awaitDevice(missing: String) {
+        current.withLock { $0 = (.device(missing: missing), $0?.since ?? Clock.now) }
+    }
 
     /// The step, once it has lasted long enough to be worth a write to the managers' log.
     var slowStep: Step? {
@@ -41,6 +47,7 @@ extension ContainerTasks {
         case .rateLimit(let registry): "waiting for registry \(registry), which limits requests (HTTP 429)"
         // Only the volumes' records are read: their data directories may block.
         case .volumes(let names): Preparation.activity(awaiting: names.compactMap { try? volumes.folders.find($0) })
+        case .device(let missing): "waiting for a device: \(missing)"
         case nil: nil
         }
     }
