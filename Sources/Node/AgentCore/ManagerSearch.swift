@@ -9,7 +9,7 @@ public struct ManagerSearch: Sendable {
         case lost
         /// The manager is not the leader. `leader` is the leader's address, or empty if unknown.
         case redirected(leader: String)
-        /// This node closed its connections to present a new certificate. The manager is still reachable.
+        /// This node ended it to present a new certificate or description. The manager is still reachable.
         case cutOff
     }
 

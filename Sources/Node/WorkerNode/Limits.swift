@@ -14,6 +14,8 @@ enum WorkerLimits {
     /// How long after swarmd's start a container waits for its CDI devices, and how often it looks for them.
     static let lateDeviceTime: Duration = .seconds(180)
     static let lateDeviceInterval: Duration = .seconds(1)
+    /// Interval between checks whether a CDI file has changed.
+    static let deviceWatchInterval: Duration = .seconds(2)
     /// Delay between attempts to open a session with a manager.
     static let sessionBackoff = Duration.milliseconds(250)
     /// How long the agent stands still for the write of a task's record.

@@ -20,6 +20,7 @@ public struct ManagerSession: Sendable {
     private let describe: @Sendable () async throws -> NodeDescription
     private let onAssignments: @Sendable (AssignmentMessage) async -> Void
     private let onRefusal: @Sendable (Failure) async -> Void
+    private let devices: DeviceWatch = DeviceWatch()
     private let log: Logger
 
     /// - Parameters:
@@ -53,6 +54,9 @@ public struct ManagerSession: Sendable {
         var isParted: Bool
     }
 
+    /// Ends a session whose registration has other devices than the node has now. Only a registration reports them.
+    private struct DevicesChanged: Error {}
+
     /// Opens one session after another, until cancelled.
     public func run() async {
         var search = ManagerSearch()
@@ -69,6 +73,8 @@ public struct ManagerSession: Sendable {
                 try await session(with: address, &hasAnswered)
                 lapses.onOther(at: address)
                 complaints.forget()
+            } catch is DevicesChanged {
+                ending = .cutOff
             } catch let end as Ended {
                 lapses.onOther(at: address)
                 ending = .redirected(leader: end.leader)
@@ -145,7 +151,9 @@ public struct ManagerSession: Sendable {
         }
         var options = CallOptions.defaults
         options.waitForReady = false
-        try await unlessSilent(silence, address) { [worker, connections, marks, contact, log, onAssignments, options] in
+        let told: DeviceWatch.Report = DeviceWatch.Report(names: machine.deviceNames, faults: machine.deviceFaults)
+        try await watching(silence, address, told) {
+            [worker, connections, marks, contact, log, onAssignments, options] in
             try await client.exchange(NodeCalls.session, options: options, writing: write) { messages in
                 for try await message in messages {
                     silence.onMessage()
@@ -173,11 +181,18 @@ public struct ManagerSession: Sendable {
         }
     }
 
-    /// Runs the session until it ends or its manager times out.
-    private func unlessSilent(
-        _ silence: SharedManagerTimeout, _ address: String, _ session: @escaping @Sendable () async throws -> Void
+    /// Runs the session until it ends or its manager times out, or the node's devices differ from those that it has told.
+    private func watching(
+        _ silence: SharedManagerTimeout, _ address: String, _ told: DeviceWatch.Report,
+        _ session: @escaping @Sendable () async throws -> Void
     ) async throws {
-        try await withWatchdog(session) { [worker] in
+        let untilChange: @Sendable () async throws -> Void = { [devices] in
+            try await withWatchdog(session) {
+                try await devices.awaitChange(of: told)
+                throw DevicesChanged()
+            }
+        }
+        try await withWatchdog(untilChange) { [worker] in
             while await !silence.isTooLong(heartbeatPeriod: worker.heartbeatPeriod) {
                 try await PollTimer.wait(silence.safeTime ?? WorkerLimits.silenceCheck)
             }

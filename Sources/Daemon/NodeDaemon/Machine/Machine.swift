@@ -42,6 +42,7 @@ final class Machine: NodePort {
     var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images.store, execs: execs) }
     private let execs = ExecTable()
     let shortfalls = ShortfallWatch()
+    private let devices: DeviceWatch = DeviceWatch()
     private let fileWork: ContainerFiles
     /// The cgroup limits that the kernel lacks. Cached, because the kernel does not change while the daemon runs.
     private let missingLimits = Mutex<Set<String>?>(nil)
@@ -193,6 +194,9 @@ final class Machine: NodePort {
                 .filter { $0 != membership.dataPathAddress }
             description.routes = await networks.routes()
             description.routes?.shortfalls = shortfalls.all
+            let found: DeviceWatch.Report = devices.current
+            description.deviceNames = found.names
+            description.deviceFaults = found.faults
             description.volumes = nodeVolumes.settled
             description.removedVolumes = nodeVolumes.removed
             description.frontDoor = network.doorStatus
