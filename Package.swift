@@ -631,7 +631,8 @@ let shells: [Target] = [
     module(
         "SwarmCommands",
         [
-            "Primitives", "LinuxSystem", "ClusterModel", "SettingParsers", "ClusterState", "Access", "Deploying",
+            "DeviceInterface", "Primitives", "LinuxSystem", "ClusterModel", "SettingParsers", "ClusterState", "Access",
+            "Deploying",
             "DockerSchema", "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck",
             "SwarmClient", "LocalLab", "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport",
             "ContainerCommands", argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,

@@ -26,7 +26,7 @@ public struct Finding: Hashable, Sendable {
 public enum Subject: String, Hashable, Sendable, CaseIterable {
     case kernel, modules, cgroups, apparmor, container, randomness
     case ports, http, addresses, width, firewall, overrides, forwarding, names, hostname
-    case engines, clock, certificate, disk, limits, backups
+    case engines, clock, certificate, disk, limits, backups, gpus
 
     public func findings(_ host: HostReadings) -> [Finding] {
         switch self {
@@ -51,6 +51,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
         case .disk: host.diskFindings
         case .limits: host.limitFindings
         case .backups: host.backupFindings
+        case .gpus: host.gpuFindings
         }
     }
 }

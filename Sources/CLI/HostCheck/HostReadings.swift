@@ -42,6 +42,13 @@ public struct HostReadings: Hashable, Sendable {
 
     /// The version of restic; nil if it is not installed.
     public var restic: KernelVersion? = CheckLimits.restic
+    /// The qualified names of the devices in the host's CDI files, and `PATH: reason` for each broken file.
+    public var deviceNames: [String] = []
+    public var deviceFaults: [String] = []
+    /// Whether /dev/nvidiactl exists.
+    public var hasNVIDIADriver: Bool = false
+    /// The device files that a container gets with an NVIDIA card.
+    public var nvidiaDeviceFiles: [String] = []
     /// Expiry of the cluster's root certificate; nil if the node is in no cluster, or the certificate is unreadable.
     public var rootEnd: Timestamp?
     public var hostname = "n1"

@@ -31,4 +31,6 @@ enum CheckLimits {
     static let openFiles: Int64 = 65_536
     /// IPv6 needs packets of 1280 bytes, and the overlay adds at most 102 (NetworkAllocation).
     static let packetBytes = 1280 + 102
+    /// The CDI devices that a finding names.
+    static let shownDevices: Int = 12
 }

@@ -25,6 +25,9 @@ public struct ContainerEdits: Hashable, Sendable {
     public internal(set) var groups: [UInt32] = []
     public internal(set) var hooks: [LaunchHook] = []
 
+    /// The paths of the device files in the container.
+    public var devicePaths: [String] { nodes.map(\.path) }
+
     /// A container's variables, of which the edits replace those of the same name.
     public func environment(over own: [String]) -> [String] {
         var variables: [String] = own

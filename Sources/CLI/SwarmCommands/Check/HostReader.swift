@@ -1,4 +1,5 @@
 import ClusterModel
+import DeviceInterface
 import FoundationEssentials
 import Glibc
 import HostCheck
@@ -19,6 +20,7 @@ struct HostReader {
         host.isRoot = geteuid() == 0
         readKernel(&host)
         readNetwork(&host)
+        readDevices(&host)
         let programs = HostReader.programs()
         host.engines = Set(HostReadings.OtherEngine.allCases.filter { programs.contains($0.rawValue) })
         host.clock = HostReadings.Clock(time: Clock.wallTime, keeper: HostReader.keeper(ofClock: programs))
@@ -98,6 +100,18 @@ struct HostReader {
     }
 
     // MARK: Other readings
+
+    private func readDevices(_ host: inout HostReadings) {
+        let catalog: DeviceCatalog = DeviceFolders().read()
+        host.deviceNames = catalog.names
+        if let card = host.deviceNames.first(where: { $0.hasPrefix(DeviceRequest.nvidiaKind + "=") }) {
+            host.nvidiaDeviceFiles = (try? catalog.edits(for: [card]).devicePaths) ?? []
+        }
+        // Another user may be unable to read a sound file.
+        guard host.isRoot else { return }
+        host.deviceFaults = catalog.faults.map(\.description)
+        host.hasNVIDIADriver = File.exists("/dev/nvidiactl")
+    }
 
     /// The program names of all processes, truncated to 15 characters.
     private static func programs() -> Set<String> {

@@ -40,6 +40,16 @@ import Testing
             ("note http", { $0.haproxy = KernelVersion(2, 4) }), ("note http", { $0.haproxy = nil }),
             ("note http", { $0.haproxy = KernelVersion(2, 6) }),
             ("note backups", { $0.restic = KernelVersion(0, 12) }), ("note backups", { $0.restic = nil }),
+            ("note gpus", { $0.hasNVIDIADriver = true }),
+            ("warning gpus", { $0.nvidiaDeviceFiles = ["/dev/nvidiactl", "/dev/nvidia0"] }),
+            ("warning gpus", { $0.deviceFaults = ["/etc/cdi/a.yaml: it is empty"] }),
+            (
+                "note gpus",
+                { host in
+                    host.hasNVIDIADriver = true
+                    host.deviceNames = ["nvidia.com/gpu=0"]
+                }
+            ),
             ("warning names", { $0.nameservers = 0 }),
             ("warning hostname", { $0.hostname = "localhost.localdomain" }),
             ("warning firewall", { $0.hasLegacyRules = true }),
