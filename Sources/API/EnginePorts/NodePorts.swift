@@ -44,6 +44,8 @@ public struct NodeFacts: Hashable, Sendable {
     /// The AppArmor profile that containers get without asking; nil for none.
     public var appArmorProfile: String?
     public var warnings: [String] = []
+    /// The qualified names of the devices in its CDI files.
+    public var deviceNames: [String] = []
     /// The default log driver.
     public var logDriver = "json-file"
     /// The URLs of mirrors, by registry.

@@ -99,6 +99,10 @@ extension NodeAPI {
         info.ServerVersion = exchange.shownVersion(of: facts.engineVersion)
         info.DefaultRuntime = "container-init"
         info.Runtimes = ["container-init": Docker.Empty()]
+        if facts.deviceNames.contains(where: { $0.hasPrefix(DeviceRequest.nvidiaKind + "=") }) {
+            info.Runtimes[DeviceRequest.runtimeName] = Docker.Empty()
+        }
+        if !facts.deviceNames.isEmpty { info.DiscoveredDevices = facts.deviceNames.map(Docker.DeviceInfo.init(ID:)) }
         info.LiveRestoreEnabled = true
         info.InitBinary = "container-init"
         info.SecurityOptions = ["name=seccomp,profile=builtin"]

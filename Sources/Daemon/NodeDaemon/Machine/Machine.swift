@@ -267,6 +267,7 @@ final class Machine: NodePort {
         facts.subnets = hostRoutes()
         facts.routes = await networks.clusterRoutes
         facts.engineID = engineID
+        facts.deviceNames = devices.current.names
         for mirror in settings.mirrors { facts.mirrors[mirror.registry, default: []].append(mirror.url) }
         facts.logDriver = settings.logs.driverName
         if AppArmor.isEnabled, runtime.appArmor.isDefault {
