@@ -560,11 +560,10 @@ let shells: [Target] = [
     module(
         "WorkerNode",
         [
-            "DeviceInterface", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages",
-            "AgentCore",
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
             "ClusterWire", "LinuxSystem", "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore",
             "NodeNetwork", "CLinux", "TreeSync", "Restic", "LogForwarding", "ContainerFiles", "CFanotify",
-            "VolumeStore", "TaskLogs", grpc, logging,
+            "VolumeStore", "TaskLogs", "DeviceInterface", grpc, logging,
         ], for: .none),
     module(
         "NodeProbes",
@@ -575,10 +574,9 @@ let shells: [Target] = [
     tests(
         "WorkerNode",
         [
-            "DeviceInterface", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages",
-            "AgentCore",
+            "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "ClusterMessages", "AgentCore",
             "LinuxSystem", "ContainerRuntime", "ImageStore", "DockerSchema", "LaunchProtocol", "LogForwarding",
-            "VolumeStore", "TaskLogs", logging,
+            "VolumeStore", "TaskLogs", "DeviceInterface", logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
     module(
@@ -631,11 +629,10 @@ let shells: [Target] = [
     module(
         "SwarmCommands",
         [
-            "DeviceInterface", "Primitives", "LinuxSystem", "ClusterModel", "SettingParsers", "ClusterState", "Access",
-            "Deploying",
+            "Primitives", "LinuxSystem", "ClusterModel", "SettingParsers", "ClusterState", "Access", "Deploying",
             "DockerSchema", "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck",
             "SwarmClient", "LocalLab", "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport",
-            "ContainerCommands", argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
+            "ContainerCommands", "DeviceInterface", argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
         ], for: .none),
     module("CToml"),
     module(
