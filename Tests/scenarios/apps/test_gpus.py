@@ -2,6 +2,7 @@
 
 import io
 import json
+import os
 import re
 import shutil
 import tarfile
@@ -10,6 +11,7 @@ from typing import Any
 
 from harness import IMAGE, PYTHON
 from harness.commands import run
+from harness.guides import follow, read_page
 from harness.hosts import HostCase
 
 GPU_IMAGE = "gpu:1"
@@ -125,6 +127,28 @@ class GPUCase(HostCase):
     def computed(self, container: str) -> str:
         """The version of the driver that a program in the container finds."""
         return self.swarmctl("exec", container, "compute").text
+
+
+class GPUGuide(GPUCase):
+    workers, budget_seconds = 0, 30
+
+    def test_guide(self) -> None:
+        program = self.driver / "nvidia-smi"
+        program.write_text('#!/bin/sh\necho "GPU 0: NVIDIA $(compute)"\n')
+        program.chmod(0o755)
+        file = json.loads((self.cdi / "nvidia.json").read_text())
+        mount = {"hostPath": str(program), "containerPath": "/bin/nvidia-smi", "options": ["ro", "rbind"]}
+        file["containerEdits"]["mounts"].append(mount)
+        self.describe(file["kind"], {d["name"]: d["containerEdits"] for d in file["devices"]}, file["containerEdits"])
+        self.await_devices("0", "all")
+        replacements = [
+            ("image: ollama/ollama", f"image: {GPU_IMAGE}\n    command: sleep 999"),
+            ("deploy -c", "deploy --resolve-image never -c"),
+            ("NVIDIA …", "NVIDIA 1.2"),
+        ]
+        variables = {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
+        follow(read_page("docs/apps/gpus.md", replacements), self.folder, os.environ | variables)
+        self.assertIn("nvidia.com/gpu=0", self.swarmctl("node", "ls", "--format", "{{.Devices}}").text)
 
 
 class SharedGPU(GPUCase):

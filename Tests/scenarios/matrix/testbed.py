@@ -32,6 +32,7 @@ MOUNT_SMALL_DISK = f"""
 FILL_SMALL_DISK = f"cd {SMALL_DISK} && mkdir ballast && (cp -al records ballast; ! cat /dev/zero >ballast/zeros)"
 CARD = {"name": "0", "containerEdits": {"deviceNodes": [{"path": "/dev/card", "hostPath": "/dev/zero"}]}}
 CDI_FILE = json.dumps({"cdiVersion": "0.5.0", "kind": "example.com/card", "devices": [CARD]})
+WRITE_CDI_FILE = 'mkdir -p /run/cdi; mountpoint -q /run/cdi || mount -t tmpfs cdi /run/cdi; echo "$0" >/run/cdi/a.json'
 DAEMON_OPTIONS = ("--generic-resource", "ssd=1000", "--label", "rack=1")
 
 
@@ -76,7 +77,7 @@ class Testbed(harness.Testbed):
         return self.swarmctl(*words, must_succeed=must_succeed)
 
     def start_daemon(self, node: str) -> None:
-        self.on(node, "sh", "-c", 'mkdir -p /run/cdi && echo "$0" >/run/cdi/card.json', CDI_FILE)
+        self.on(node, "sh", "-ec", WRITE_CDI_FILE, CDI_FILE)
         self.control("start", node, "--", *DAEMON_OPTIONS)
 
     def restart_daemons(self) -> None:

@@ -43,7 +43,7 @@ export function nodeView(closed, opened) {
       node = row;
       put(action, availabilityVerb(row));
       about.show([["State", row.StatusText], ["Role", roleOf(row)], ["Availability", row.Availability],
-        ["Address", row.Address], ["Memory", row.MemUsage], ["Version", row.EngineVersion]]);
+        ["Address", row.Address], ["Memory", row.MemUsage], ["Devices", row.Devices], ["Version", row.EngineVersion]]);
       trouble.show(cluster.troubles.filter(item => item.id === row.ID));
       list.show(await read(`nodes/${row.ID}/tasks`));
     },

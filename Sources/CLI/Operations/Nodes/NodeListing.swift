@@ -35,6 +35,7 @@ package enum NodeListing {
             "EngineVersion": node.Description?.Engine.EngineVersion ?? "", "TLSStatus": tlsStatus(node, tls),
             "StatusText": statusText(node, tls),
             "Address": node.Status.Addr ?? "", "Role": node.Spec.Role ?? "",
+            "Devices": node.Description?.Devices?.joined(separator: ", ") ?? "",
         ]
     }
 
