@@ -3,7 +3,7 @@
 import unittest
 from pathlib import Path
 
-from mistakes import STOP_FIRST, Keys, Site, command, variables
+from mistakes import GUNICORN, STOP_FIRST, Keys, Site, command, variables
 
 from harness import IMAGE, eventually, slow
 
@@ -44,6 +44,14 @@ class DefaultUpdates(Site):
         self.assertRegex(result.output, "(?s)rolled back.*Worker failed to boot")
         self.assertEqual(answers - {"200 1"}, {"200 2"})
         self.assertEqual((self.update_state(), self.task_ids("db")), ("rollback_completed", database))
+
+    def test_release_that_is_rolled_back_does_not_start_again(self) -> None:
+        restart = {"deploy": {"restart_policy": {"delay": "3s"}}}
+        self.release(**restart)
+        broken = command(before="echo migrating; exit 1") | restart
+        self.assertEqual(self.deploy(self.file(broken), must_succeed=False).status, 2)
+        self.assertEqual(self.update_state(), "rollback_completed")
+        self.assertEqual(self.swarmctl("service", "logs", f"{self.name}_web").output.count("migrating"), 1)
 
     def test_timeout_cuts_no_migration_short(self, seconds: int = 0) -> None:
         self.release()
@@ -87,3 +95,23 @@ class DefaultUpdates(Site):
         self.succeed(self.file(bot | STOP_FIRST | variables(AT_START=lock)))
         result = self.deploy(self.file(bot | variables(RELEASE="3", AT_START=lock)), must_succeed=False)
         self.assertIn("BlockingIOError", result.output, "without the key, the new task starts beside the old one")
+
+
+@unittest.skipUnless(Path("/usr/lib/python3/dist-packages/gunicorn").exists(), "there is no gunicorn: make test-deps")
+class LateCrashes(Site):
+    """The stack has no data, which the new release could have converted."""
+
+    budget_seconds = 180
+
+    def test_release_that_keeps_crashing_after_its_update_is_rolled_back(self) -> None:
+        self.release()
+        late = {"command": ["sh", "-c", f"{GUNICORN} -b :8000 & sleep 12; exit 1"]}
+        # The neighbour keeps the deployment waiting beyond the first crash.
+        neighbour = {"image": IMAGE, "init": True, "command": "sleep 1000"}
+        neighbour |= {"deploy": {"update_config": {"monitor": "20s"}}}
+        result = self.deploy(self.file(late, neighbour=neighbour), must_succeed=False, seconds=150)
+        self.assertEqual(result.status, 2, result.output)
+        self.assertRegex(result.output, "(?s)rolled back.*non-zero exit")
+        self.becomes(self.visit, "200 1")
+        self.assertIn("was rolled back", self.problems())
+        self.assertIn(f"failed: {self.name}_web", self.swarmctl("stack", "history", self.name).stdout)

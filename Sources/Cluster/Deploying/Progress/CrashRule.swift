@@ -19,6 +19,8 @@ public struct CrashRule: Sendable {
     public static let probationCrashes: Int = 2
     /// A task that ran so long is no part of a loop.
     public static let loopWindow: Duration = .seconds(300)
+    /// A new version has worked once one of its tasks has run so long.
+    public static let provingTime: Duration = .seconds(120)
     /// An exit with 0 after a longer run is no part of a loop.
     private static let loopExitWindow: Duration = .seconds(10)
     private static let unlimited: Duration = .seconds(Int64.max)
@@ -82,6 +84,13 @@ public struct CrashRule: Sendable {
     public static func update(_ restart: RestartPolicy) -> CrashRule {
         var rule: CrashRule = everyEnd(restart, limit: 1)
         rule.countsRejections = true
+        return rule
+    }
+
+    /// For the new version after its update has completed. A worker that exits with 0 has done its work.
+    public static var newVersion: CrashRule {
+        var rule = CrashRule(limit: repeatedCrashes, failureWindow: provingTime)
+        rule.excuses = [.stopped, .networkEnded, .volumeMissing]
         return rule
     }
 

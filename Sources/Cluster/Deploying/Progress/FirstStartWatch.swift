@@ -15,6 +15,8 @@ public struct FirstStartWatch: Sendable {
     public var countsAllFailures = false
     /// Whether a passed health check ends the watch of a replica that has not failed.
     var trustsHealth = false
+    /// Whether the wait is for an update of the service, whose new tasks may crash after the managers' watch.
+    var isUpdated: Bool = false
     /// Whether replicas that have just started are watched too.
     private var watchesStarts = false
     private var hasConverged = false
@@ -22,6 +24,8 @@ public struct FirstStartWatch: Sendable {
     private var seen: [String: ClosedRange<Duration>] = [:]
     /// IDs of the tasks that came up and then failed, by replica.
     private var failures: [String: Set<String>] = [:]
+    /// The longest run of each replica that has crashed since its update. A long restart delay does not erase it.
+    private var lateCrashes: [String: Duration] = [:]
 
     /// - Parameter timeout: that of the wait, which limits the period.
     public init(monitor: Duration, timeout: Duration?, isNew: Bool) {
@@ -66,11 +70,13 @@ public struct FirstStartWatch: Sendable {
                     + task.error(or: "failed"))
             return
         }
-        let failing = Set(tasks.filter { $0.hasFailed(within: period, of: date) }.map(\.replica))
+        if isUpdated, service.update?.state == .completed { noteLateCrashes(among: tasks, date: date) }
+        let failing = Set(tasks.filter { $0.hasFailed(within: period, of: date) }.map(\.replica) + lateCrashes.keys)
         // A program that does its work, exits with 0 and is restarted has not failed.
         let proven = Set(tasks.filter { $0.state == .complete }.map(\.replica))
         // A task has to outlast its failed predecessors clearly, since the time of a crash varies.
-        let longest: Duration = tasks.filter { isNew && $0.state == .failed }.map { uptime(of: $0) }.max() ?? .zero
+        let runs: [Duration] = tasks.filter { isNew && $0.state == .failed }.map { uptime(of: $0) }
+        let longest: Duration = (runs + lateCrashes.values).max() ?? .zero
         let needed: Duration = max(period, min(longest * 3 / 2, WaitLimits.prolongedWatch))
         let isWatching = progress.running.contains { task in
             let isYoung = watchesStarts && date - (task.since ?? date) < period
@@ -87,6 +93,15 @@ public struct FirstStartWatch: Sendable {
         progress.verdict = .working
         progress.summary += ", watched for failures"
         progress.watchTime = needed + WaitLimits.settleTime
+    }
+
+    /// The watch of an update begins only at its end, so the tasks' own times tell how long they have run.
+    private mutating func noteLateCrashes(among tasks: [TaskFacts], date: Timestamp) {
+        for task in tasks where task.hasFailed(within: period, of: date) {
+            let run = CrashRule.Run(task)
+            guard CrashRule.newVersion.isCrash(run) else { continue }
+            lateCrashes[task.replica] = max(run.length, lateCrashes[task.replica] ?? .zero)
+        }
     }
 
     /// Whether the replicas that do not run have worked and exited with 0. Their restart delay may be hours.

@@ -26,7 +26,7 @@ public struct StackWatch: Sendable {
     private var convergedSince: Duration?
     private var failedSince: Duration?
     private var canaryTime = Duration.zero
-    private var monitored: [String: (isNew: Bool, hasPeers: Bool, isStrict: Bool)] = [:]
+    private var monitored: [String: (action: PlannedService.Action, hasPeers: Bool, isStrict: Bool)] = [:]
     private let countsAllFailures: Bool
     /// Whether a command has rolled the stack back, so that the former versions are watched for failures.
     public var watchesRollbacks = false
@@ -48,7 +48,7 @@ public struct StackWatch: Sendable {
             plan.countsAllFailures ? [] : guests.union(services.filter { !$0.isMonitored }.map(\.name))
         for service in services {
             let hasPeers = services.count > 1 || patient.contains(service.name)
-            monitored[service.name] = (service.action == .create, hasPeers, service.isMonitored)
+            monitored[service.name] = (service.action, hasPeers, service.isMonitored)
             if service.mustListen { listenerTimeouts[service.name] = service.spec?.startTimeout }
         }
         guard let timeout else { return }
@@ -116,8 +116,9 @@ public struct StackWatch: Sendable {
         for (index, service) in all.services.enumerated() {
             let name = service.name
             var progress = service.progress
-            if let (isNew, hasPeers, isStrict) = monitored.removeValue(forKey: name) {
-                var watch = FirstStartWatch(monitor: service.facts.monitor, timeout: timeout, isNew: isNew)
+            if let (action, hasPeers, isStrict) = monitored.removeValue(forKey: name) {
+                var watch = FirstStartWatch(monitor: service.facts.monitor, timeout: timeout, isNew: action == .create)
+                watch.isUpdated = action == .update
                 (watch.hasPeers, watch.countsAllFailures) = (hasPeers, countsAllFailures)
                 watch.trustsHealth = !isStrict
                 firstStarts[name] = watch

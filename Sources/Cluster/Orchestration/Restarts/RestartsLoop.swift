@@ -34,6 +34,10 @@ public struct RestartsLoop: CachingLoop {
             if last?.id != key.service { last = tables.services[key.service] }
             guard let service = last, !service.spec.mode.isJob else { continue }
             for task in slot where task.isActive {
+                // `UpdatesLoop` replaces it.
+                if service.barsOutdatedTasks, service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] }) {
+                    continue
+                }
                 if task.status.state.isTerminal {
                     replace(task, in: slot, service, tables, now, &random, &batch)
                 } else if task.desiredState == .ready || task.awaitsPredecessor {

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Deploying
+import LoopCore
 import Primitives
 
 /// The default end of a failed update: a service whose new task crashes or is rejected goes back by itself.
@@ -30,6 +31,46 @@ extension UpdatePass {
         return others.contains { $0.settledAt != nil } ? .pause : .awaitOthers
     }
 
+    /// Rolls a completed update back if its version keeps crashing, and has never worked.
+    ///
+    /// The version has served, so it stays wherever it may have converted data.
+    ///
+    /// - Returns: whether it does.
+    mutating func undoLateCrashes() -> Bool {
+        guard let completedAt = service.watchedCompletion(at: now), let task = crashLoop(since: completedAt),
+            !tables.isUndoneByDeployment(service), !tables.isOnProbation(service), !mayHaveConvertedData,
+            formerVersionCanReturn
+        else { return false }
+        rollBack(UpdatePass.reason(task, tables.reasonOfFailure(task)), failed: task.id)
+        return true
+    }
+
+    /// The last crash of a replica that keeps crashing, although the services that it needs are up.
+    private func crashLoop(since completedAt: Timestamp) -> ClusterTask? {
+        let tasks: [ClusterTask] = tables.tasks(of: service.id).filter { $0.serviceVersion == service.taskVersion }
+        guard tasks.contains(where: \.hasFailed), !tasks.contains(where: { hasWorked($0, since: completedAt) }) else {
+            return nil
+        }
+        let excused: Set<TaskID> = Set(tables.crashes(of: service).filter(\.isExcused).map(\.task.id))
+        let ended = SlotTable(tasks.filter { $0.status.state.isTerminal && !excused.contains($0.id) })
+        for key in ended.keys {
+            let newestFirst: [ClusterTask] = ended[key].sorted { $0.creationOrder > $1.creationOrder }
+            if let last = CrashRule.newVersion.series(in: newestFirst).first { return last }
+        }
+        return nil
+    }
+
+    /// Whether the task has run for long, or has done its work and exited with 0.
+    private func hasWorked(_ task: ClusterTask, since completedAt: Timestamp) -> Bool {
+        switch task.status.state {
+        case .complete: true
+        case .running: now - task.status.stateSince >= CrashRule.provingTime
+        // The time before the update's end includes the download of the image.
+        case .failed, .shutdown: task.status.timestamp - max(task.dueAt, completedAt) >= CrashRule.provingTime
+        default: false
+        }
+    }
+
     private var formerVersionCanReturn: Bool {
         var paused: Service = service
         paused.update?.state = .paused
@@ -47,7 +88,32 @@ extension ServiceSpec {
     var undoesCrashes: Bool { update.failureAction == .pause && labels[OwnLabel.undoesCrashes.name] == "true" }
 }
 
+extension Service {
+    /// When the update to the present version completed; nil unless crashes can still undo it.
+    func watchedCompletion(at now: Timestamp) -> Timestamp? {
+        guard let update, update.state == .completed, let completedAt = update.completedAt,
+            now - completedAt <= ProbationLimits.period, spec.undoesCrashes,
+            previousSpec?.isSameVersion(as: spec) == false
+        else { return nil }
+        return completedAt
+    }
+
+    /// Whether a rollback is under way in which the replaced version starts no task: it could run its migration again.
+    var barsOutdatedTasks: Bool {
+        guard update?.state == .rollbackStarted else { return false }
+        // The former spec may be older than the label.
+        let isByDefault: Bool =
+            hasRolledBackByItself && update?.cause == .taskFailed && spec.update.failureAction == .pause
+        return spec.undoesCrashes || isByDefault
+    }
+}
+
 extension ClusterTables {
+    /// Whether the service has got a new image of its tag by itself. The watch of that image decides about it.
+    fileprivate func isOnProbation(_ service: Service) -> Bool {
+        cluster?.imageUpdates.watched.contains { $0.services.contains(service.spec.name) } == true
+    }
+
     /// Whether the failure rolls a whole deployment back, which then decides about this service too.
     fileprivate func isUndoneByDeployment(_ service: Service) -> Bool {
         deployments(ofStack: service.spec.stack ?? "").contains { deployment in

@@ -34,6 +34,7 @@ struct UpdatePass {
         if recordPorts() || retireCanaries() { return }
         dropSuperseded()
         guard service.isRollingOut else {
+            if undoLateCrashes() { return }
             if service.isUpdatePaused { keepFormerVersion(&random) } else { relievePredecessors() }
             finishTransitions(&reach, toleratingFailures: false)
             if progress.slots.contains(where: \.isUntouched), !service.isUpdatePaused {
@@ -51,7 +52,7 @@ struct UpdatePass {
             trial = current
             return
         }
-        if acceptMaintenance() { return }
+        if acceptMaintenance() || dropUndone(&random) { return }
         let failures = progress.failures
         // A rejection may be the node's fault, so another failure says more about the version.
         if let failed = failures.first(where: { !$0.isRejected }) ?? failures.first, isTooMuch(failures.count),
@@ -159,6 +160,25 @@ struct UpdatePass {
             let kept = tables.serving(among: staying).first ?? staying.first
             for task in staying where task.id != kept?.id { batch.add(.update(task.dropped)) }
         }
+    }
+
+    /// Stops the tasks of a rolled-back version that have not started yet, such as the restart of the one that crashed.
+    ///
+    /// - Returns: whether there are any.
+    private mutating func dropUndone(_ random: inout SeededRandom) -> Bool {
+        guard service.barsOutdatedTasks else { return false }
+        let before: Int = batch.count
+        let moving: Set<SlotKey> = tables.switchingSlots(of: service.id)
+        let isTurn: Bool = tables.awaitedRollback(of: service, now: now) == nil
+        for slot in progress.slots where !slot.outdated.isEmpty && !moving.contains(slot.key) && !batch.isFull {
+            let unstarted: [ClusterTask] = slot.outdated.filter { $0.status.state < .starting }
+            if !slot.current.isEmpty {
+                for task in unstarted { batch.add(.update(task.dropped)) }
+            } else if isTurn, unstarted.count == slot.outdated.count {
+                stopAtOnce(slot, &random)
+            }
+        }
+        return batch.count != before
     }
 
     /// While the update is paused, slots keep the working version, and revert to it where the new one failed. A new

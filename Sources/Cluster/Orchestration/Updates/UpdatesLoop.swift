@@ -108,7 +108,8 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
             isNodeNews: { [uniform] in !uniform.contains($0) }
         ) { [settled] before, after in
             guard let task = after ?? before, let version = settled[task.serviceID] else { return true }
-            return version != task.serviceVersion
+            if version != task.serviceVersion { return true }
+            return task.hasFailed && tables.services[task.serviceID]?.watchedCompletion(at: now) != nil
         }
     }
 

@@ -74,6 +74,68 @@ import Testing
         #expect(serving(world, web) == [String](repeating: "v1", count: Int(replicas)))
     }
 
+    /// The restart of the crashed task is due before the rollback's monitoring period ends.
+    @Test(arguments: UpdateOrder.allCases, [true, false])
+    func aVersionThatIsRolledBackStartsNoTask(order: UpdateOrder, hadLabel: Bool) throws {
+        var (world, web) = try running(replicas: 1) {
+            if hadLabel { undoCrashes(&$0) }
+            $0.task.restart.delay = .seconds(1)
+            $0.update.order = order
+            $0.rollback.order = order
+        }
+        try world.update(web) {
+            undoCrashes(&$0)
+            $0.task.container.image = "v2"
+        }
+        for _ in 0..<30 { try step(&world, failing: "v2") }
+        #expect(try world.stored(web).update?.state == .rollbackCompleted)
+        #expect(world.tables.tasks(of: web.id).count(where: \.hasFailed) == 1)
+        #expect(serving(world, web) == ["v1"])
+    }
+
+    enum LateEnd: CaseIterable {
+        case crash, withoutLabel, exitWithZero, besideData, afterLongRun, longAfterUpdate, whileDependencyIsDown
+    }
+
+    /// Each task of `v2` outlasts the monitoring period, and ends after 8 s.
+    @Test(arguments: LateEnd.allCases) func onlyEarlyCrashesUndoACompletedUpdate(end: LateEnd) throws {
+        var (world, web) = try running(replicas: 1) {
+            if end != .withoutLabel { undoCrashes(&$0) }
+            $0.labels[ClusterTask.stackLabel] = "shop"
+            $0.labels[ServiceSpec.dependenciesLabel] = "other"
+        }
+        let other: Service = try world.service("shop_other") {
+            $0.labels[ClusterTask.stackLabel] = "shop"
+            if end == .besideData {
+                $0.task.container.mounts = [Mount(source: .volume(name: "db", copiesImageContent: true), target: "/db")]
+            }
+            $0.task.restart.delay = .seconds(600)
+        }
+        for _ in 0..<3 { try step(&world) }
+        try world.update(web) { $0.task.container.image = "v2" }
+        for _ in 0..<15 { try step(&world) }
+        #expect(try world.stored(web).update?.state == .completed)
+        if end == .afterLongRun { world.wait(.seconds(130)) }
+        if end == .longAfterUpdate { world.wait(.seconds(3600)) }
+        if end == .whileDependencyIsDown { try world.observe(world.active(other)[0], .failed) }
+        // Unlike the fresh ones of `step`, this loop has to learn of a crash from the changes.
+        var loop = UpdatesLoop()
+        var isUndone: Bool = false
+        for _ in 0..<5 where !isUndone {
+            _ = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
+            let status = TaskStatus(state: end == .exitWithZero ? .complete : .failed, timestamp: world.now)
+            let changes: [StateChange] = try world.apply([.observeTask(world.active(web)[0].id, status)])
+            let output: LoopOutput = loop.run(world.tables, changes: changes, now: world.now, random: &world.random)
+            isUndone = !output.transactions.isEmpty
+            for _ in 0..<40 where serving(world, web).isEmpty { try step(&world) }
+            for _ in 0..<8 { try step(&world) }
+        }
+        let stored: Service = try world.stored(web)
+        #expect(isUndone == (end == .crash))
+        #expect(stored.update?.state == (end == .crash ? .rollbackCompleted : .completed))
+        #expect(serving(world, web) == [end == .crash ? "v1" : "v2"])
+    }
+
     @Test func aServiceDoesNotGoBackToAVersionThatCrashedToo() throws {
         var (world, web) = try running(replicas: 1, change: undoCrashes)
         for _ in 0..<3 {

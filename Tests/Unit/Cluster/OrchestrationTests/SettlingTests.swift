@@ -74,6 +74,21 @@ import Testing
         #expect(found == expected)
     }
 
+    /// The first task has failed after 8 s, and its restart runs from the start of this wait.
+    @Test(arguments: [(PlannedService.Action.update, 12_000), (.keep, 5000)])
+    func aRestartedTaskHasToOutlastTheCrashOfItsUpdate(action: PlannedService.Action, expected: Int) {
+        var crashed: TaskFacts = task("a", .failed, since: -5000)
+        crashed.createdAt = Self.time(-13_000)
+        var service: ServiceFacts = web([crashed, task("b", since: 0)], .completed)
+        service.monitor = .seconds(5)
+        let plan = DeploymentPlan(services: [PlannedService("web", action)])
+        var watch = StackWatch(stack: "shop", timeout: .seconds(300), plan: plan)
+        let found: Int? = stride(from: 0, through: 30_000, by: 100).first { now in
+            watch.judge([service], at: .milliseconds(now), date: Self.time(now)).verdict == .converged
+        }
+        #expect(found == expected)
+    }
+
     @Test func aTaskThatFailsWhileSettlingIsNoSuccess() {
         let found = success(.update) { now in web([task("a", now < 900 ? .running : .failed, since: 0)], .completed) }
         #expect(found == nil)
