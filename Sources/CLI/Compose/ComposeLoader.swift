@@ -102,6 +102,7 @@ public struct ComposeLoader: Sendable {
         kept?.restoreBinds(in: &plan)
         plan.isFromKeptFiles = kept != nil
         plan.nameSource = source
+        plan.foundOverride = search.override
         plan.settings = WrittenSettings(written.element, of: project, plan, loader).all
         plan.envLines = envLines ?? [:]
         plan.hasEnvFile = envLines != nil

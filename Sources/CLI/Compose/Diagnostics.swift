@@ -175,7 +175,8 @@ struct Diagnostics {
 
     /// Notes a ``RefusedKey``. The caller warns of it, for the stacks that already run with it.
     mutating func refuse(_ field: Field, _ message: String, at place: Place) {
-        refusedKeys.append(RefusedKey(path: field.path, error: ComposeError(message, at: place)))
+        refusedKeys.append(
+            RefusedKey(path: field.path, error: ComposeError(message, at: place), keyPlace: field.keyPlace))
     }
 
     /// Warns about unset variables in the merged files, about variables in keys, which are not interpolated, and about

@@ -40,6 +40,8 @@ enum KnownKeys {
         func letters(_ text: String) -> [Character] { Array(text.lowercased()).filter { $0.isLetter || $0.isNumber } }
         let (word, meant) = (letters(key), letters(known))
         if word.starts(with: meant) { return word == meant }
+        // So does another letter in a short key, as in `x-sheep`.
+        if meant.count <= shortKeyLetters, !word.allSatisfy(meant.contains) { return false }
         let common: Int = zip(word, meant).prefix { $0.0 == $0.1 }.count
         let (typed, right) = (word.dropFirst(common), meant.dropFirst(common))
         if typed.prefix(2).reversed().elementsEqual(right.prefix(2)), typed.dropFirst(2) == right.dropFirst(2) {
@@ -47,6 +49,9 @@ enum KnownKeys {
         }
         return typed.dropFirst() == right || typed == right.dropFirst() || typed.dropFirst() == right.dropFirst()
     }
+
+    /// With the `x`.
+    private static let shortKeyLetters: Int = 6
 
     /// Keys by the names that the command line has for them.
     private static let optionNames = ["src": "source", "mount": "volumes", "mounts": "volumes", "publish": "ports"]
@@ -108,7 +113,7 @@ enum KnownKeys {
     fileprivate static let extensions = [
         "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-quorum", "x-readiness",
         "x-egress", "x-rebalance", StackReader.autoUpdateKey,
-        "x-schedule", "x-sleep", "x-sticky", ServiceDependency.detailsKey,
+        "x-schedule", "x-sleep", "x-sticky", ServiceDependency.detailsKey, StackReader.defaultsKey,
     ]
 
     static let ofService = service + extensions
@@ -205,6 +210,9 @@ extension Diagnostics {
                 field, advice: "; did you mean the service's key \(near)?", cause: .hint,
                 isOurs: KnownKeys.isSlip(field.key, of: near))
         }
+        if let field = service[StackReader.defaultsKey], !field.isNullOrEmpty, (try? field.bool()) == nil {
+            misspelt(field, advice: ": it takes true or false")
+        }
         if let field = service[Edition.key] { misspelt(field, advice: ": it belongs at the file's top", cause: .hint) }
     }
 
@@ -212,6 +220,9 @@ extension Diagnostics {
     mutating func misspeltExtensions(atTopOf root: Field) throws(ComposeError) {
         let missing = KnownKeys.ofFile.filter { root[$0] == nil }
         for field in try root.members() where field.key.hasPrefix("x-") && field.element.text != nil {
+            if KnownKeys.isSlip(field.key, of: StackReader.defaultsKey) {
+                misspelt(field, advice: ": \(StackReader.defaultsKey) belongs to each service", cause: .hint)
+            }
             guard let near = KnownKeys.meanings(of: field.key, among: missing).first else { continue }
             misspelt(
                 field, advice: "; did you mean \(near)?", cause: .hint, isOurs: KnownKeys.isSlip(field.key, of: near))

@@ -24,6 +24,8 @@ public struct StackPlan: Hashable, Sendable {
     public var refusedKeys: [RefusedKey] = []
     /// Whether a failed deployment is rolled back as a whole. The command decides that, not the files.
     public var rollsBack = false
+    /// The override file that was merged although nobody has named it.
+    public var foundOverride: String?
     public var nameSource = StackNameSource.argument
     /// The path of the files' folder if the stack has its name, whatever the name's source.
     public var folder: String?
@@ -82,6 +84,21 @@ public struct RefusedKey: Hashable, Sendable {
     /// Such as `services.db.volume`.
     public var path: String
     public var error: ComposeError
+    var keyPlace: Place
+}
+
+extension StackPlan {
+    /// The warnings about the ``refusedKeys``. They apply only if the deployment goes on with those keys.
+    public var refusedKeyWarnings: [ComposeWarning] {
+        let places = Set(refusedKeys.flatMap { [$0.keyPlace, $0.error.place] })
+        return warnings.filter { places.contains($0.place) }
+    }
+
+    /// All other warnings.
+    public var earlyWarnings: [ComposeWarning] {
+        let later = Set(refusedKeyWarnings)
+        return warnings.filter { !later.contains($0) }
+    }
 }
 
 /// A bind whose source is a relative path in the compose file.

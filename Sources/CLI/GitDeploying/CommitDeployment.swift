@@ -231,7 +231,7 @@ package struct CommitDeployment {
             if choice == nil { plan.refusedKeys = [] }
         }
         CommitBuilds.nameImages(in: &plan)
-        engine.output.warn(of: plan.warnings)
+        engine.output.warn(of: plan.earlyWarnings)
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }

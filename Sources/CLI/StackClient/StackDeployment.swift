@@ -44,7 +44,7 @@ package struct StackDeployment: Sendable {
         if let command { (journal.created, journal.scope.bystanders) = (command.created, command.bystanders) }
         if DeploymentRecorder.current === recorder { return await runPhases(&journal, confirm) }
         // They were printed when the files were read.
-        for line in WarningSummary.lines(plan.warnings) { recorder.warn(line) }
+        for line in WarningSummary.lines(plan.earlyWarnings) { recorder.warn(line) }
         let outcome = await EngineClient.$record.withValue(recorder) { await runPhases(&journal, confirm) }
         if outcome.failure?.disconnection != nil, journal.rollsBack, recorder.view != nil { notes.leaveToLeader() }
         await recorder.end(outcome, detaches: !journal.scope.isWatched(policy.wait) && outcome.failure == nil)

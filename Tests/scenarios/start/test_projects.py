@@ -67,7 +67,7 @@ class Projects(LabCase):
         deploy = ("stack", "deploy", "--keep-files=false", self.name)
         self.write("compose.yml", MAIN)
         self.write("compose.override.yml", OVERRIDE)
-        self.swarmctl(*deploy)
+        self.assertIn("Merging compose.override.yml", self.swarmctl(*deploy).stderr)
         self.assertEqual(self.inside("web", "echo $MODE"), "real")
         self.fails_with("-c compose.yml -c compose.override.yml", self.swarmctl, *deploy)
 

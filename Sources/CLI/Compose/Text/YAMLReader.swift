@@ -174,7 +174,9 @@ extension YAMLReader {
                 || [StackReader.shippingKey, StackReader.autoUpdateKey].contains(name) && value.text != nil
                 || name == Edition.key
             let isOwn = depth == 0 && name.hasPrefix("x-") && !isSetting
-            let isMisplaced = name == "x-egress" && value.anchor == nil
+            let isOfService: Bool =
+                name == "x-egress" || isOwn && value.text != nil && KnownKeys.isSlip(name, of: StackReader.defaultsKey)
+            let isMisplaced = isOfService && value.anchor == nil
             if isOwn, !isMisplaced, value.text == nil || KnownKeys.meanings(of: name, among: KnownKeys.ofFile).isEmpty {
                 continue
             }

@@ -55,7 +55,7 @@ package struct KeptDeployment: Sendable {
     ///   - known: the versions of the files that the user has seen or deployed; nil if the edit replaces any.
     ///   - isTemplate: whether a stranger has written the files, so that they are checked like a deployer's.
     package func review(known: [String]? = nil, isTemplate: Bool = false) async throws -> Review {
-        engine.output.warn(of: deployment.plan.warnings)
+        engine.output.warn(of: deployment.plan.earlyWarnings)
         let dryRun = try await DryRun(deployment)
         let preview = try await dryRun.preview()
         var questions: [String] = []

@@ -81,6 +81,7 @@ extension DeploymentReview {
         let plan: StackPlan = survey.plan
         let last = LastDeployment(before: plan, by: survey.policy.way, survey.origin)
         try await survey.checkRefusedKeys(since: last, engine)
+        notices += WarningSummary.lines(plan.refusedKeyWarnings)
         losses += survey.origin.leftOutFiles(by: plan) { FileManager.default.fileExists(atPath: $0) }
         let values: [LostValues.Finding] = try await LostValues(plan, running: concerned, since: last, engine).all
         losses += values.filter(\.stops).map(\.loss)

@@ -83,7 +83,11 @@ struct StackTarget: ParsableArguments {
         let files: ComposeOptions = repeated.files
         return try await files.plan(stack: repeated.name, shipsFiles: repeated.shipsFiles, engine) { plan in
             if !isQuiet, let note = plan.noteOnName { Console.error(note) }
-            try files.report(plan.warnings, strictly: refusal)
+            if !isQuiet, let name = plan.foundOverride {
+                Console.error("Merging \(name), as Compose does. To leave it out, name the files with -c")
+            }
+            let stopsHere: Bool = files.strict && plan.warnings.contains { $0.cause != .hint }
+            try files.report(stopsHere ? plan.warnings : plan.earlyWarnings, strictly: refusal)
             guard !plan.isBlank else {
                 let names = try files.names.joined(separator: ", ")
                 throw CommandFailure(

@@ -24,6 +24,11 @@ import Testing
         (webFile("") + "volumes: {my.data: {externel: true}}", "did you mean external?"),
         (webFile("") + "netwroks: {back: {}}", "did you mean networks?"),
         (webFile("") + "x-ship-file: true", "did you mean x-ship-files?"),
+        (webFile("x-swarm-default: false"), "the service's key x-swarm-defaults?"),
+        (webFile("x-swarm-defualts: false"), "the service's key x-swarm-defaults?"),
+        (webFile("x-swarm-defaults: flase"), "it takes true or false"),
+        (webFile("") + "x-swarm-defaults: false", "x-swarm-defaults belongs to each service"),
+        (webFile("x-slep: 5m"), "the service's key x-sleep?"),
         (webFile("volumes_from: [db]"), "declare the volumes under volumes"),
     ]
 
@@ -38,11 +43,23 @@ import Testing
 
     @Test(arguments: [
         webFile("x-ingress: shop.test"), webFile("x-https: true"), webFile("x-scheduler: cron"),
-        webFile("x-backup: daily"), webFile("") + "volumes: {data: {x-backups: daily}}",
+        webFile("x-sheep: dolly"), webFile("x-backup: daily"), webFile("") + "volumes: {data: {x-backups: daily}}",
     ])
     func aSimilarKeyOfOthersIsOnlyAWarning(text: String) throws {
         #expect(try !warnings(text).isEmpty)
         #expect(try refusals(text).isEmpty)
+    }
+
+    @Test(arguments: ["x-swarm-defaults: &common {init: true}\n", "x-swarm-defaults: &off false\n"])
+    func aTemplateMayHaveTheNameOfTheKey(template: String) throws {
+        #expect(try warnings(template + webFile("x-swarm-defaults: false")).isEmpty)
+    }
+
+    @Test(arguments: ["enviroment: {A: b}", "runtime: runsc", "volumes_from: [db]"])
+    func theWarningOfARefusedKeyWaits(key: String) throws {
+        let plan = try load(webFile("mac_address: web\n" + key))
+        #expect(plan.earlyWarnings.map(\.message) == ["services.web.mac_address is not supported and ignored"])
+        #expect(plan.refusedKeyWarnings.count == 1)
     }
 
     @Test func rebalancingCanBeDeclinedAlone() throws {

@@ -13,6 +13,12 @@ import Testing
             read: { Array((files[$0] ?? "").utf8) })
     }
 
+    @Test(arguments: [true, false]) func thePlanNamesAMergedOverride(isRead: Bool) throws {
+        var reader: ComposeLoader = loader()
+        reader.search = try search(["compose.yml": "", "compose.override.yml": ""], readsOverride: isRead)
+        #expect(try reader.load(composeFiles([webFile("")])).foundOverride == (isRead ? "compose.override.yml" : nil))
+    }
+
     @Test func theFilesAreThoseOfCompose() throws {
         let (main, extra) = ("compose.yml", "docker-compose.override.yaml")
         #expect(try search([main: "", extra: ""]).names == [main, extra])

@@ -21,6 +21,15 @@ import Testing
         try await body(file.path, folder)
     }
 
+    @Test func aKeyThatStopsTheDeploymentGetsNoWarning() async throws {
+        try await FakeEngine.serve { engine in
+            try await withFile("services: {web: {image: \"web:1\", enviroment: {A: b}}}") { file, _ in
+                let refused = try await swarmctl("stack", "deploy", "-d", "-c", file, "app", on: engine)
+                #expect(refused.stderr.hasPrefix("swarmctl: nothing was deployed: correct or remove"), "\(refused)")
+            }
+        }
+    }
+
     /// Variables come from the `.env` next to the compose file, and profiles select services.
     @Test func configWarnsAsADeploymentDoes() async throws {
         let text = """
