@@ -65,6 +65,10 @@ struct StackSnapshot {
         }
     }
 
+    func starts(awaited: Set<String>) -> UnfinishedStarts {
+        UnfinishedStarts(services, tasks: tasks, current: current, awaited: awaited)
+    }
+
     func tasks(of service: Docker.Service) -> (all: [Docker.Task], current: Set<String>) {
         (tasksByService[service.ID] ?? [], current)
     }

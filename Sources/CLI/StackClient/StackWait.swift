@@ -43,10 +43,12 @@ struct StackWait {
         watch.watchesRollbacks = watchesRollbacks
         var printer = ProgressPrinter(isQuiet: options.quiet, to: engine.output)
         defer { printer.end() }
+        var unanswered = UnansweredStarts()
         while true {
             let look = try await StackSnapshot(at: stack, engine, rollsBack: rollsBack)
             look.confirm(&requested)
             mistakes.warnOfKills(among: look.tasks, printer, engine)
+            unanswered.note(look.tasks, at: .now - start)
             let present = Set(look.services.map(\.ID))
             if !present.isSuperset(of: requested.keys) || !ReplacedSpecs(among: look.services, requested).isEmpty {
                 let networks = try await engine.networkNames()
@@ -86,6 +88,7 @@ struct StackWait {
                     engine.output.warning(warning)
                 }
                 if !options.quiet, listsTasks { try await report(progress, after: .now - (beginning ?? start)) }
+                unanswered.warnings(about: look.services, tasks: look.tasks).forEach(engine.output.warning)
                 return
             }
             await mistakes.show(open.map(\.facts), tasks: look.tasks, printer, engine)

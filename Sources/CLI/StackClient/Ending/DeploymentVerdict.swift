@@ -91,6 +91,7 @@ struct DeploymentVerdict {
 
     /// Has the leader roll a failed deployment back, if it has asked for that.
     func fail(with cause: CommandFailure, _ journal: inout DeploymentJournal) async -> DeploymentOutcome {
+        let cause: CommandFailure = await withStarts(cause, journal)
         guard journal.rollsBack, journal.returnPoint != nil else {
             recorder.releaseTurn()
             return .failed(journal.rollsBack ? cause : await withWayBack(cause, journal))
@@ -208,6 +209,30 @@ struct DeploymentVerdict {
         "The rollback to revision \(journal.returnPoint ?? 0) goes on, and `swarmctl stack ps \(plan.name)` shows it: \(error)"
     }
 
+    /// The names of the services whose completion others wait for.
+    private var awaited: Set<String> {
+        let keys = Set(plan.services.flatMap(\.dependencies).filter { $0.condition == .completed }.map(\.service))
+        return Set(plan.services.filter { keys.contains($0.key) }.map(\.spec.name))
+    }
+
+    /// Tells of the new tasks that are still at work after a timeout, and of those that their health check has killed.
+    private func withStarts(_ failure: CommandFailure, _ journal: DeploymentJournal) async -> CommandFailure {
+        guard failure.status == .notReached || failure.status == .timedOut, !failure.isOvertaken,
+            failure.disconnection == nil, !journal.requested.isEmpty, let former = journal.baseline,
+            let look = try? await StackSnapshot(at: plan.name, engine)
+        else { return failure }
+        let starts: UnfinishedStarts = look.starts(awaited: awaited)
+        var failure: CommandFailure = failure
+        if failure.status == .timedOut, !journal.rollsBack,
+            let notice = starts.notice(about: Set(journal.requested.keys))
+        {
+            // It precedes all logs and remedies. Summaries take the first line.
+            let end: String.Index = failure.message.firstIndex(of: "\n") ?? failure.message.endIndex
+            failure.message.insert(contentsOf: "\n" + notice, at: end)
+        }
+        return starts.killNotice(since: former).map(failure.adding) ?? failure
+    }
+
     /// Appends the way back to the failure of a deployment that is not undone.
     private func withWayBack(_ failure: CommandFailure, _ journal: DeploymentJournal) async -> CommandFailure {
         let hasWaited = failure.status == .notReached || failure.status == .timedOut
@@ -220,7 +245,8 @@ struct DeploymentVerdict {
         guard let history = try? await engine.revisions(ofStack: plan.name),
             let look = try? await StackSnapshot(at: plan.name, engine), !journal.hasOtherChanges(in: look),
             let line = WayBack.line(
-                history, before: journal.returnPoint ?? .max, services: look.services, kind: "stack", name: plan.name)
+                history, before: journal.returnPoint ?? .max, services: look.services,
+                starts: look.starts(awaited: awaited), kind: "stack", name: plan.name)
         else { return failure }
         return failure.adding(line)
     }

@@ -7,7 +7,7 @@ extension EngineClient {
     /// - Returns: nil if there is no such revision, which the rollback itself reports.
     func succession(
         ofStack name: String, returningTo number: UInt64?
-    ) async throws -> (number: UInt64, volumes: VolumeSuccession)? {
+    ) async throws -> (revision: Docker.Revision, volumes: VolumeSuccession)? {
         let history: [Docker.Revision]
         do {
             history = try await revisions(ofStack: name)
@@ -18,14 +18,19 @@ extension EngineClient {
         let found = number == nil ? chosen : history.first(where: { $0.Number == number })
         guard let target = found else { return nil }
         let services = try await self.services(ofStack: name)
-        return (target.Number, VolumeSuccession(of: name, from: services, to: target.Services))
+        return (target, VolumeSuccession(of: name, from: services, to: target.Services))
     }
 
     /// Refuses a rollback that would start a volume's new writer while the old one stops, and waits for old writers that
     /// are stopping already. It stops none itself: the stack would be left without them if the managers then refused
     /// the rollback.
-    package func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: Waiting) async throws {
+    ///
+    /// - Parameter allowsLoss: whether the rollback may stop a task that may be migrating a database.
+    package func checkWriters(
+        ofStack name: String, returningTo number: UInt64?, allowsLoss: Bool = false, _ wait: Waiting
+    ) async throws {
         guard let back = try await succession(ofStack: name, returningTo: number) else { return }
+        if !allowsLoss { try await checkMigrations(ofStack: name, returningTo: back.revision) }
         let conflicts = try await back.volumes.conflicts(self)
         for service in back.volumes.changedImages where conflicts.isEmpty {
             output.warning(
@@ -41,7 +46,7 @@ extension EngineClient {
                 return problem + "Deploy the earlier files with --prune, which stops \(former) first"
             }
             return problem + "Run `swarmctl service scale \(former)=0`, then "
-                + "`swarmctl stack rollback --to \(back.number) \(name)`"
+                + "`swarmctl stack rollback --to \(back.revision.Number) \(name)`"
         }
         throw CommandFailure("nothing was rolled back: " + lines.joined(separator: "\n"))
     }

@@ -7,10 +7,12 @@ enum WayBack {
     ///   - history: newest first.
     ///   - before: the number of the revision at which the change began.
     ///   - services: the present ones.
+    ///   - starts: those of a stack.
     ///   - kind: `stack` or `service`.
     /// - Returns: nil if there is nothing to return to, or nothing to undo.
     static func line(
-        _ history: [Docker.Revision], before: UInt64, services: [Docker.Service] = [], kind: String, name: String
+        _ history: [Docker.Revision], before: UInt64, services: [Docker.Service] = [],
+        starts: UnfinishedStarts? = nil, kind: String, name: String
     ) -> String? {
         let fit = history.filter { $0.Number <= before && ($0.Failed == nil || $0.RollbackTarget == true) }
         // Revisions from before 0.5.0 have no marks, but a paused service still has the spec that worked.
@@ -29,6 +31,10 @@ enum WayBack {
         let going: [Docker.Service] = services.filter { $0.UpdateStatus?.State != "paused" }
         let upgraded: [String] = VolumeSuccession(of: name, from: going, to: working.Services).changedImages
         let command = "To return to what worked before, run `swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+        if upgraded.isEmpty, let migrations = starts?.migrations(stoppedBy: working.Services), !migrations.isEmpty {
+            return "\(UnfinishedStarts.caution(about: migrations)). Let it finish.\n"
+                + "Only if it hangs, run `swarmctl stack rollback --allow-loss --to \(working.Number) \(name)`"
+        }
         guard let caution = caution(about: upgraded) else { return command }
         // A single service has failed itself, so it may have no other way back.
         return kind == "stack"

@@ -114,6 +114,8 @@ struct StackRollbackCommand: ClusterCommand, WaitingCommand {
     @OptionGroup var wait: WaitOptions
     @Option(help: ArgumentHelp("Return to this revision", valueName: "revision"), transform: FlagValue.count) var to:
         UInt64?
+    @Flag(help: "Roll back even if that stops a new image which may be migrating the stack's database")
+    var allowLoss: Bool = false
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func validate() throws {
@@ -121,7 +123,7 @@ struct StackRollbackCommand: ClusterCommand, WaitingCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        try await engine.checkWriters(ofStack: name, returningTo: to, try wait.value())
+        try await engine.checkWriters(ofStack: name, returningTo: to, allowsLoss: allowLoss, try wait.value())
         let number = try await engine.rollBackStack(name, to: to)
         if !wait.quiet { Console.line("Rolling back stack \(name) to revision \(number)") }
         guard !wait.detach else { return }
