@@ -113,5 +113,6 @@ class AdvisedHardware(LabCase):
         # With such a node, `gpus` reserves the resource too.
         self.deploy({"services": {"web": server(gpus="all")}})
         task = self.bed.get(f"/services/{self.name}_web")["Spec"]["TaskTemplate"]
-        self.assertEqual(task["Resources"]["Reservations"]["GenericResources"][0]["DiscreteResourceSpec"]["Kind"], "gpu")
+        (resource,) = task["Resources"]["Reservations"]["GenericResources"]
+        self.assertEqual(resource, {"DiscreteResourceSpec": {"Kind": "gpu", "Value": 1}})
         self.assertNotIn("HostConfig", task["ContainerSpec"])
