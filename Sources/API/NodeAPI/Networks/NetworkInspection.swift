@@ -88,8 +88,7 @@ extension NodeAPI {
 extension ClusterTables {
     /// The tasks that run in a network.
     fileprivate func places(in network: NetworkID) -> [(task: ClusterTask, place: NetworkAttachment)] {
-        tasks(where: { $0.status.state == .running && $0.networks.contains { $0.network == network } }).compactMap {
-            task in
+        runningTasks(in: network).compactMap { task in
             task.networks.first { $0.network == network }.map { (task, $0) }
         }
     }
