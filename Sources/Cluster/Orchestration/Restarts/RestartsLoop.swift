@@ -34,10 +34,7 @@ public struct RestartsLoop: CachingLoop {
             if last?.id != key.service { last = tables.services[key.service] }
             guard let service = last, !service.spec.mode.isJob else { continue }
             for task in slot where task.isActive {
-                // `UpdatesLoop` replaces it.
-                if service.barsOutdatedTasks, service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] }) {
-                    continue
-                }
+                if tables.isBarred(task, in: slot, of: service, now: now) { continue }
                 if task.status.state.isTerminal {
                     replace(task, in: slot, service, tables, now, &random, &batch)
                 } else if task.desiredState == .ready || task.awaitsPredecessor {

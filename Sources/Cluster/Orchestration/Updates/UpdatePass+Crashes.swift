@@ -39,7 +39,7 @@ extension UpdatePass {
     mutating func undoLateCrashes() -> Bool {
         guard let completedAt = service.watchedCompletion(at: now), let task = crashLoop(since: completedAt),
             !tables.isUndoneByDeployment(service), !tables.isOnProbation(service), !mayHaveConvertedData,
-            formerVersionCanReturn
+            !(hasNewImage && tables.followsMigration(service)), formerVersionCanReturn
         else { return false }
         rollBack(UpdatePass.reason(task, tables.reasonOfFailure(task)), failed: task.id)
         return true
@@ -51,7 +51,8 @@ extension UpdatePass {
         guard tasks.contains(where: \.hasFailed), !tasks.contains(where: { hasWorked($0, since: completedAt) }) else {
             return nil
         }
-        let excused: Set<TaskID> = Set(tables.crashes(of: service).filter(\.isExcused).map(\.task.id))
+        let crashes = tables.crashes(of: service, excusingZeroReplicas: true)
+        let excused: Set<TaskID> = Set(crashes.filter(\.isExcused).map(\.task.id))
         let ended = SlotTable(tasks.filter { $0.status.state.isTerminal && !excused.contains($0.id) })
         for key in ended.keys {
             let newestFirst: [ClusterTask] = ended[key].sorted { $0.creationOrder > $1.creationOrder }
@@ -62,11 +63,12 @@ extension UpdatePass {
 
     /// Whether the task has run for long, or has done its work and exited with 0.
     private func hasWorked(_ task: ClusterTask, since completedAt: Timestamp) -> Bool {
-        switch task.status.state {
+        // The time before the monitoring period includes the download of the image.
+        let start: Timestamp = max(task.dueAt, completedAt - service.spec.update.monitor)
+        return switch task.status.state {
         case .complete: true
         case .running: now - task.status.stateSince >= CrashRule.provingTime
-        // The time before the update's end includes the download of the image.
-        case .failed, .shutdown: task.status.timestamp - max(task.dueAt, completedAt) >= CrashRule.provingTime
+        case .failed, .shutdown: task.status.timestamp - start >= CrashRule.provingTime
         default: false
         }
     }
@@ -77,10 +79,11 @@ extension UpdatePass {
         return FormerVersion(of: paused, tables)?.hasPreviousSpecRun == true
     }
 
+    private var hasNewImage: Bool { service.previousSpec?.task.container.image != service.spec.task.container.image }
+
     /// A new image may also migrate a database that it does not mount.
     private var mayHaveConvertedData: Bool {
-        let hasNewImage: Bool = service.previousSpec?.task.container.image != service.spec.task.container.image
-        return hasNewImage ? tables.mayConvertData(service) : DataService(service, in: tables, now: now) != nil
+        hasNewImage ? tables.mayConvertData(service) : DataService(service, in: tables, now: now) != nil
     }
 }
 
@@ -109,6 +112,27 @@ extension Service {
 }
 
 extension ClusterTables {
+    /// Whether the task is left to `UpdatesLoop`, which replaces it in a rollback.
+    ///
+    /// That loop replaces nothing while a dependency goes back first, which in turn may wait for this member.
+    func isBarred(_ task: ClusterTask, in slot: [ClusterTask], of service: Service, now: Timestamp) -> Bool {
+        func isOutdated(_ task: ClusterTask) -> Bool { service.isOutdated(task, on: task.nodeID.flatMap { nodes[$0] }) }
+        guard service.barsOutdatedTasks, isOutdated(task) else { return false }
+        if service.hasRolledBackByItself, service.spec.memberGroup == nil { return true }
+        return slot.contains { $0.isActive && !isOutdated($0) } || awaitedRollback(of: service, now: now) == nil
+    }
+
+    /// Whether a hook or a service runs to its end before this one starts. Its database may be outside the cluster.
+    fileprivate func followsMigration(_ service: Service) -> Bool {
+        guard let stack = service.spec.stack else { return false }
+        // A revision gets the procedures only at the end of its deployment.
+        let planned: [PlannedService] = deployments(ofStack: stack).last.flatMap { plan(of: $0) }?.services ?? []
+        let kept: [ServiceProcedure] = revisions(of: .stack(stack)).last?.procedures ?? []
+        let all: [ServiceProcedure] = planned.compactMap(\.procedure) + kept
+        guard let own = all.first(where: { $0.service == service.spec.name }) else { return false }
+        return own.hook != nil || own.dependencies.contains { $0.condition == .completed }
+    }
+
     /// Whether the service has got a new image of its tag by itself. The watch of that image decides about it.
     fileprivate func isOnProbation(_ service: Service) -> Bool {
         cluster?.imageUpdates.watched.contains { $0.services.contains(service.spec.name) } == true

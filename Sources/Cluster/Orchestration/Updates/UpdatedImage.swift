@@ -75,7 +75,11 @@ extension ClusterTables {
     ///
     /// Many files have no `depends_on`. So a database nearby counts without it, and so does any server that was
     /// replaced at that time. One that only crashes does not, because two broken images would excuse each other.
-    public func crashes(of service: Service) -> [(task: ClusterTask, isExcused: Bool)] {
+    ///
+    /// - Parameter excusingZeroReplicas: whether a needed service that is scaled to zero counts as down.
+    public func crashes(
+        of service: Service, excusingZeroReplicas: Bool = false
+    ) -> [(task: ClusterTask, isExcused: Bool)] {
         let crashes = tasks(of: service.id).filter(service.hasCrashed).sorted { $0.creationOrder < $1.creationOrder }
         if crashes.isEmpty || isMutant("OUTAGE_BLAMED_ON_IMAGE") { return crashes.map { ($0, false) } }
         let others = neighbours(of: service).filter { $0.id != service.id && !$0.spec.mode.isJob }
@@ -89,7 +93,8 @@ extension ClusterTables {
                     service.spec.dependencyNames.contains(other.spec.name)
                     || other.spec.task.container.runsDatabaseServer
                     || wasReplaced && other.provenPorts?.ports.isEmpty == false
-                return isNeeded && !hasServed(other, since: crash.dueAt)
+                let isOff: Bool = excusingZeroReplicas && other.spec.mode == .replicated(0)
+                return isNeeded && (isOff || !hasServed(other, since: crash.dueAt))
             }
             return (crash, isExcused)
         }

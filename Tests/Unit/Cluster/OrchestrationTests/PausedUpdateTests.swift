@@ -95,6 +95,21 @@ import Testing
 
     enum LateEnd: CaseIterable {
         case crash, withoutLabel, exitWithZero, besideData, afterLongRun, longAfterUpdate, whileDependencyIsDown
+        case afterHook, afterCompletedService, afterLongMonitor, whileDependencyHasNoReplicas
+    }
+
+    /// Stores in the stack's revision that a hook or another service runs before this one.
+    private func keepMigration(before service: Service, isHook: Bool, _ world: inout World) throws {
+        var dependency = ServiceProcedure.Dependency(service: "other")
+        dependency.condition = isHook ? .healthy : .completed
+        var procedure = ServiceProcedure(service: service.spec.name)
+        procedure.dependencies = [dependency]
+        if isHook { procedure.hook = ServiceProcedure.Hook() }
+        var history = RevisionHistory(ofStack: "shop", in: world.tables, now: world.now)
+        history.keep([procedure])
+        var random = SeededRandom(seed: 3)
+        let changes = history.changes(in: world.tables) { RevisionID(using: &random) }
+        try world.apply(changes)
     }
 
     /// Each task of `v2` outlasts the monitoring period, and ends after 8 s.
@@ -112,8 +127,17 @@ import Testing
             $0.task.restart.delay = .seconds(600)
         }
         for _ in 0..<3 { try step(&world) }
-        try world.update(web) { $0.task.container.image = "v2" }
+        try world.update(web) {
+            $0.task.container.image = "v2"
+            if end == .afterLongMonitor { $0.update.monitor = .seconds(600) }
+        }
         for _ in 0..<15 { try step(&world) }
+        if end == .afterLongMonitor { world.wait(.seconds(600)) }
+        if end == .whileDependencyHasNoReplicas { try world.update(other) { $0.mode = .replicated(0) } }
+        for _ in 0..<3 { try step(&world) }
+        if end == .afterHook || end == .afterCompletedService {
+            try keepMigration(before: web, isHook: end == .afterHook, &world)
+        }
         #expect(try world.stored(web).update?.state == .completed)
         if end == .afterLongRun { world.wait(.seconds(130)) }
         if end == .longAfterUpdate { world.wait(.seconds(3600)) }

@@ -312,6 +312,27 @@ import Testing
         #expect(try services.allSatisfy { try world.stored($0).update?.state == .rollbackCompleted })
     }
 
+    @Test mutating func aTaskIsRestartedWhileItsRollbackAwaitsADependency() throws {
+        let services: [Service] = try ["app", "db"].map { name in
+            try world.service(name) {
+                $0.labels = [ClusterTask.stackLabel: "shop", OwnLabel.undoesCrashes.name: "true"]
+                if name == "app" { $0.labels[ServiceSpec.dependenciesLabel] = "db" }
+            }
+        }
+        try run(seconds: 3)
+        try remember()
+        for service in services { try world.update(service) { $0.task.container.image = "v2" } }
+        try run(seconds: 20)
+        try remember()
+        try rollBack(to: 1)
+        try world.settle(.updates, .replicas, .restarts, .scheduling)
+        let ended: ClusterTask = try #require(world.active(services[0]).first)
+        try world.observe(ended, .failed)
+        try world.settle(.restarts)
+        let active: [ClusterTask] = world.active(services[0])
+        #expect(active.count == 1 && active.first?.id != ended.id)
+    }
+
     @Test mutating func aJobRecreatedByARollbackDoesNotStart() throws {
         let tidy = try world.service("tidy", mode: .globalJob) { $0.labels = [ClusterTask.stackLabel: "shop"] }
         #expect(tidy.job?.startedAt == world.now)
