@@ -68,6 +68,12 @@ struct UnfinishedStarts {
             + "longer start_period."
     }
 
+    /// The names of the services whose completion others wait for.
+    static func awaited(by procedures: [ServiceProcedure], inStack stack: String) -> Set<String> {
+        let all: [ServiceProcedure.Dependency] = procedures.flatMap(\.dependencies)
+        return Set(all.filter { $0.condition == .completed }.map { "\(stack)_\($0.service)" })
+    }
+
     /// The reason not to roll back now.
     static func caution(about migrations: [String]) -> String {
         "\(migrations.joined(separator: ", ")) has a new image that may be migrating the stack's database. "
@@ -105,8 +111,11 @@ extension EngineClient {
         let look = try await StackSnapshot(at: name, self)
         guard look.services.contains(where: \.isDatabase) else { return }
         var added: Set<String> = Set(look.services.map(\.shownName)).subtracting(target.Services.compactMap(\.Name))
-        // A deployment that has succeeded awaits none of them.
-        if let last = try? await deployments(ofStack: name).first, last.isFinished, last.cause == nil { added = [] }
+        // A deployment that has succeeded awaits none of them. The conditions of a running one are not stored yet.
+        if let last = try? await deployments(ofStack: name).first, last.isFinished {
+            let known: [ServiceProcedure] = last.cause == nil ? [] : try await procedures(ofStack: name)
+            added.formIntersection(UnfinishedStarts.awaited(by: known, inStack: name))
+        }
         let migrations: [String] = look.starts(awaited: added).migrations(stoppedBy: target.Services)
         guard let first = migrations.first else { return }
         throw CommandFailure(

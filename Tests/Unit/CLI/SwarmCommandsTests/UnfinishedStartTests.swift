@@ -59,6 +59,16 @@ import Testing
         #expect(found.migrations(stoppedBy: []) == ["web"])
     }
 
+    @Test(arguments: ServiceProcedure.Dependency.Condition.allCases)
+    func onlyAServiceThatHasToCompleteIsAwaited(condition: ServiceProcedure.Dependency.Condition) {
+        var dependency = ServiceProcedure.Dependency(service: "worker")
+        dependency.condition = condition
+        var procedure = ServiceProcedure(service: "app_web")
+        procedure.dependencies = [dependency]
+        let expected: Set<String> = condition == .completed ? ["app_worker"] : []
+        #expect(UnfinishedStarts.awaited(by: [procedure], inStack: "app") == expected)
+    }
+
     @Test func aMigrationNeedsADatabaseAndANewImage() throws {
         let web: Docker.Service = try service("web", "app:2", update: "updating")
         let alone = try starts(web, [try task("starting")], beside: "nginx")
