@@ -90,7 +90,7 @@ struct DashboardHistory: Codable, Hashable {
 
 /// The actions on a whole stack, except for deploying it.
 enum DashboardStackAction: Hashable {
-    case rollBack(to: UInt64)
+    case rollBack(to: UInt64, allowsLoss: Bool = false)
     case remove, pause, resume, retry
     case approve(commit: String), cancel(deployment: String), repeatPlan(deployment: String)
     case beginMaintenance(page: String?, allow: [String]?), endMaintenance
@@ -138,8 +138,8 @@ extension EngineClient {
 
     func perform(_ action: DashboardStackAction, onStack name: String) async throws {
         switch action {
-        case .rollBack(let number):
-            try await checkWriters(ofStack: name, returningTo: number, Waiting())
+        case .rollBack(let number, let allowsLoss):
+            try await checkWriters(ofStack: name, returningTo: number, allowsLoss: allowsLoss, Waiting())
             _ = try await rollBackStack(name, to: number)
         case .remove:
             // A browser that stops waiting must not leave half a stack. The removal's waits have a timeout.

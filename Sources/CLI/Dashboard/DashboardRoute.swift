@@ -50,6 +50,7 @@ enum DashboardRoute: Hashable {
     private struct StackWish: Codable {
         var name: String
         var revision: UInt64?
+        var allowsLoss: Bool?
         var commit: String?
         var deployment: String?
         var page: String?
@@ -134,7 +135,8 @@ enum DashboardRoute: Hashable {
         guard let wish = try? DockerJSON.decode(StackWish.self, from: body), !wish.name.isEmpty else { return nil }
         switch (verb, wish.revision) {
         // Revision 0 would remove the stack.
-        case ("rollback", let number?) where number > 0: return .stackAction(wish.name, .rollBack(to: number))
+        case ("rollback", let number?) where number > 0:
+            return .stackAction(wish.name, .rollBack(to: number, allowsLoss: wish.allowsLoss == true))
         case ("remove", nil): return .stackAction(wish.name, .remove)
         case ("pause", nil): return .stackAction(wish.name, .pause)
         case ("resume", nil): return .stackAction(wish.name, .resume)

@@ -17,8 +17,9 @@ export function dialog(title, className, ...children) {
 
 // `inputs` are [label, element] pairs or other parts of the form. `cost`, `same` and `wish` get the values of its enabled
 // fields by name. Instead of `cost`, `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the
-// answer into a notice and its mood, and `done` gets the answer too.
-export function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds,
+// answer into a notice and its mood, and `done` gets the answer too. `consent` is the text of a box that appears once a
+// refusal names --allow-loss; its value is `allowsLoss`.
+export function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds, consent,
   outcome = warnings => [warnings.join("\n"), "busy"]}) {
   const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
   const problem = element("p", {role: "alert"});
@@ -49,6 +50,9 @@ export function act({title, verb, path, same, inputs = [], cost, asksCost, wish 
     } catch (error) {
       const text = error.message + (error.isLate ? " The change may have been made all the same: look before you try again." : "");
       if (node.open) tell(text, "bad"); else say(text);
+      if (consent && text.includes("--allow-loss") && !form.elements.allowsLoss) {
+        problem.after(element("label", {className: "choice bad"}, element("input", {name: "allowsLoss", type: "checkbox"}), consent));
+      }
     }
     clearTimeout(patience);
     submit.ariaBusy = "false";

@@ -73,7 +73,9 @@ export const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
 
 const rollBackStack = (name, revision, source, done) => act({
   title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done,
-  same: () => command("stack", "rollback", "--to", revision.number, name), wish: () => ({name, revision: revision.number}),
+  same: ({allowsLoss}) => command("stack", "rollback", ...allowsLoss ? ["--allow-loss"] : [], "--to", revision.number, name),
+  wish: ({allowsLoss}) => ({name, revision: revision.number, allowsLoss}),
+  consent: "Roll back anyway, even if that leaves the database half migrated",
   cost: () => [...revision.subject ? [`The stack returns to the commit "${revision.subject}" by ${revision.committer}.`] : [],
     ...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
     ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),

@@ -98,6 +98,8 @@ import Testing
             DashboardRoute("POST", "/stack/\(verb)", DashboardQuery(""), Array(body.utf8))
         }
         #expect(route("rollback", #"{"name":"shop","revision":2}"#) == .stackAction("shop", .rollBack(to: 2)))
+        let confirmed: DashboardRoute? = route("rollback", #"{"name":"shop","revision":2,"allowsLoss":true}"#)
+        #expect(confirmed == .stackAction("shop", .rollBack(to: 2, allowsLoss: true)))
         #expect(
             route("rollback", #"{"name":"shop","revision":0}"#) == nil && route("rollback", #"{"name":"shop"}"#) == nil)
         #expect(route("remove", #"{"name":"shop"}"#) == .stackAction("shop", .remove))
