@@ -44,7 +44,8 @@ extension RunDraft {
             return conclude(.updated, "\(success); its stack was stopped, so its watch has ended without a verdict", [])
         }
         services.removeAll(where: \.spec.mode.isJob)
-        for (task, isExcused) in services.flatMap(tables.crashes) where task.dueAt <= since + ProbationLimits.period {
+        for (task, isExcused) in services.flatMap({ tables.crashes(of: $0) })
+        where task.dueAt <= since + ProbationLimits.period {
             probation.note(task.name, isExcused: isExcused)
         }
         let isCutOff = services.contains { closedPorts(of: $0) != nil }
