@@ -59,6 +59,16 @@ class RemoteContainers(ContainerCase):
                 self.assertIn("far.1", cli("stats", "--no-stream", "--format", "{{.Name}}", "far.1").stdout)
                 self.assertEqual(cli("exec", "far.1", "nothing", must_succeed=False).status, 127)
 
+    def test_slot_names_the_new_task_while_the_former_one_still_stops_here(self) -> None:
+        options = ("--constraint=node.role==manager", "--update-order=start-first", "--stop-grace-period=40s")
+        self.create_service("moved", *options, IMAGE, "sleep", "1000")
+        former = self.swarmctl("ps", "--quiet", "--filter", "name=moved").text
+        constraints = ("--constraint-rm=node.role==manager", "--constraint-add=node.role==worker")
+        self.swarmctl("service", "update", "--detach", *constraints, "--env-add=VERSION=2", "moved")
+        self.becomes(lambda: self.swarmctl("exec", "moved.1", "sh", "-c", "echo $VERSION").text, "2")
+        # The former task has been there all the time.
+        self.swarmctl("exec", former, "true")
+
     def test_reader_that_pauses_loses_nothing(self) -> None:
         """A pager, a slow disk, or a database that builds an index during a restore.
 

@@ -10,7 +10,7 @@ import Primitives
 /// Locates task containers on other nodes, for commands sent to a manager such as `docker exec web.2 sh`.
 struct RemoteContainers: RemoteContainerPort {
     let daemon: Daemon
-    /// This node's containers, which take precedence.
+    /// This node's containers. The plain ones take precedence.
     let own: any ContainerPort
 
     func place(of name: String) async -> ContainerPlace? {
@@ -19,7 +19,8 @@ struct RemoteContainers: RemoteContainerPort {
             let container = task.status.container?.containerID, let node = tables.nodes[id],
             let address = node.agentAddress
         else { return nil }
-        if (try? await own.container(name)) != nil { return nil }
+        // A task of this node with that name is the slot's former one, which may still drain after an update.
+        if (try? await own.container(name))?.isTask == false { return nil }
         // A container that is inspected by its task's id also shows the task's fields.
         let called = task.id.description.hasPrefix(name) ? task.id.description : container
         var place = ContainerPlace(containerID: called, address: address, node: id.description)
