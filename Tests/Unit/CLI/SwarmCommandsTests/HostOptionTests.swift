@@ -39,7 +39,9 @@ import Testing
         let privileges = task.ContainerSpec?.Privileges
         #expect(privileges?.Seccomp?.Mode == "unconfined" && privileges?.NoNewPrivileges == true)
         #expect(try created().ContainerSpec?.HostConfig == nil)
-        for wrong in [["--device", "/dev/snd/*"], ["--device", "a.b/c=d"], ["--security-opt", "label=type:a"]] {
+        let requests = try created("--device", "a.b/c=d").ContainerSpec?.HostConfig?.DeviceRequests
+        #expect(requests?.first?.DeviceIDs == ["a.b/c=d"])
+        for wrong in [["--device", "/dev/snd/*"], ["--gpus", "many"], ["--security-opt", "label=type:a"]] {
             #expect(throws: CommandFailure.self) {
                 try ServiceCreate.parse(wrong + ["web:1"]).spec(environment: [:])
             }
