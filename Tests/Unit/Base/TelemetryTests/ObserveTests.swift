@@ -55,7 +55,7 @@ import Testing
             try String(contentsOf: Self.folder.appendingPathComponent(path).standardizedFileURL, encoding: .utf8)
                 .split(separator: "\n")
         }
-        let tests = try lines("../../Tests/peers/prometheus/alerts.yml")
+        let tests = try lines("../../../Tests/peers/prometheus/alerts.yml")
         let prefix = "- alert: "
         let alerts = try lines("alerts.yml").map { $0.drop { $0 == " " } }.filter { $0.hasPrefix(prefix) }
         #expect(alerts.count > 15)

@@ -5,7 +5,7 @@ import Testing
 
 /// The stacks that come with the project.
 @Suite struct DeployedStackTests {
-    private static let folder = URL(fileURLWithPath: "deploy").absoluteURL
+    private static let folder = URL(fileURLWithPath: "deploy/examples").absoluteURL
 
     @Test func `Prometheus and Grafana can be deployed as they are`() throws {
         let file = Self.folder.appendingPathComponent("observe/compose.yml")

@@ -282,7 +282,7 @@ import Testing
     /// Fields that are ignored when certain other fields of their message are set.
     private static let exclusive: Set<String> = [
         "GenericResource.count", "ContainerAttachment.refusal", "Constraint.value", "Constraint.values",
-        "Task.shared_spec", "Transaction.task_specs",
+        "Task.shared_spec", "Transaction.task_specs", "DeviceRequest.count", "DeviceRequest.is_by_variable",
     ]
 
     private func isLeftOut(
