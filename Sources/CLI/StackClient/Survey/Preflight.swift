@@ -6,6 +6,10 @@ import SwarmClient
 
 /// Refuses a deployment before its first change. Each check throws a ``CommandFailure``.
 struct Preflight {
+    /// Together twice the time after which a node reads its CDI files again.
+    private static let deviceChecks: Int = 16
+    private static let deviceCheckInterval: Duration = .milliseconds(250)
+
     private let survey: StackSurvey
     private let engine: EngineClient
 
@@ -39,7 +43,9 @@ struct Preflight {
         var planner = try StackPlanner(plan, survey.policy, objects.expecting(plan))
         // A static address is no obstacle where the deployment would go on without it.
         for service in plan.services { planner.dropAddresses(of: service.spec.name) }
-        let specs = planner.steps().changedSpecs.map(Docker.ServiceSpec.init)
+        let changed: [ServiceSpec] = planner.steps().changedSpecs
+        try await awaitDevices(changed.map(\.task.container.neededDevices).filter { !$0.isEmpty })
+        let specs = changed.map(Docker.ServiceSpec.init)
         let refused = try await engine.refusals(of: specs, removing: survey.removals, before: "nothing was deployed")
         let refusals = refused.map { name, reason in
             let modes = [objects.service(named: name)?.Spec, specs.first { $0.Name == name }]
@@ -51,6 +57,20 @@ struct Preflight {
         }
         let faults = changedPayloads + refusals
         if !faults.isEmpty { throw CommandFailure("nothing was deployed: " + faults.joined(separator: "\n")) }
+    }
+
+    /// Gives the nodes time to report a CDI file that a script has written just before.
+    private func awaitDevices(_ wanted: [[DeviceRequest]]) async throws {
+        if wanted.isEmpty { return }
+        for _ in 0..<Self.deviceChecks {
+            let nodes: [Docker.Node] = try await engine.get(["nodes"])
+            let offers: [[String]] = nodes.compactMap { $0.Description?.Devices }
+            let areServed: Bool = wanted.allSatisfy { requests in
+                offers.contains { requests.firstMissing(among: $0) == nil }
+            }
+            if areServed { return }
+            try await Task.sleep(for: Self.deviceCheckInterval)
+        }
     }
 
     /// A message for each secret or config that has a fixed name and another content than the stored one.
