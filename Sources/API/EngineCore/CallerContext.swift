@@ -2,7 +2,7 @@ package import Access
 package import ClusterState
 package import EnginePorts
 
-/// What every part of the API knows: who calls, and the cluster that it reads, writes and audits for that caller.
+/// The caller of a request, and the cluster that each part of the API reads, writes and audits for that caller.
 package struct CallerContext: Sendable {
     package let cluster: any ClusterPort
     package let audit: AuditWriter

@@ -1,10 +1,10 @@
 import DockerSchema
 import Primitives
 
-/// What runs the stacks of a journal before their take-over: Docker's swarm, or Compose. It has the steps in which the two
+/// The system that runs a journal's stacks before the take-over: Docker's swarm, or Compose. It has the steps in which the two
 /// differ, and ``Migration`` calls them in the journal's order. Each step looks at what is there, so it can be repeated.
 protocol MigrationSource {
-    /// What the start in this cluster needs besides the journal.
+    /// The inputs that the start in this cluster needs besides the journal.
     associatedtype Start
 
     var migration: Migration { get }
@@ -38,7 +38,7 @@ extension MigrationSource {
     var wait: MigrationWait { migration.wait }
 }
 
-/// What the plans need to know of a journal's source. Pure.
+/// The facts about a journal's source that the plans need. Pure.
 protocol SourceRules {
     /// Completes "runs …" in messages.
     var title: String { get }

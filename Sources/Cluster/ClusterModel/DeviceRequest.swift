@@ -136,7 +136,7 @@ public struct DeviceRequest: Hashable, Sendable {
         }
     }
 
-    /// What to do on a node that lacks the device with this qualified name, and has the others.
+    /// The remedy for a node that lacks the device with this qualified name, and has the others.
     public static func remedy(forMissing name: String, among offered: [String]) -> String {
         let kind: Substring = name.prefix { $0 != "=" }
         let others: [String] = offered.filter { $0.hasPrefix(kind + "=") }

@@ -1,7 +1,7 @@
 public import LaunchProtocol
 import LinuxSystem
 
-/// What a container gets with a device: the `containerEdits` of a CDI file.
+/// The additions that a container gets with a device: the `containerEdits` of a CDI file.
 public struct ContainerEdits: Hashable, Sendable {
     /// A device file. Without a mode it has that of the node's own; without an owner, the container's user.
     struct Node: Hashable, Sendable {

@@ -153,7 +153,7 @@ public struct LaunchMount: Hashable, Sendable {
         case shared = 2
     }
 
-    /// What the files of a bind cannot be used for: `nosuid`, `nodev` and `noexec` of mount(8).
+    /// The restrictions on the files of a bind: `nosuid`, `nodev` and `noexec` of mount(8).
     public struct Restrictions: OptionSet, Hashable, Sendable {
         public let rawValue: UInt8
         public init(rawValue: UInt8) { self.rawValue = rawValue }

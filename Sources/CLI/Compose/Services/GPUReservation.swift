@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// What a service's requests for GPUs mean in a cluster where a node declares `gpu` as a generic resource: each task
+/// The meaning of a service's requests for GPUs in a cluster where a node declares `gpu` as a generic resource: each task
 /// reserves its own.
 struct GPUReservation: Hashable, Sendable {
     /// The requests that the reservation replaces.

@@ -1,4 +1,4 @@
-/// What a request tells its user, for a reader that is no terminal.
+/// A request's message to its user, for a reader that is no terminal.
 package struct OutputMessage: Codable, Hashable, Sendable {
     package enum Kind: String, Codable, Sendable {
         case result

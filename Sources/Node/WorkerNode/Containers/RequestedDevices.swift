@@ -6,7 +6,7 @@ import LinuxSystem
 import Logging
 import Primitives
 
-/// What this node's CDI files give to one container. They are read for each container that is created, because their
+/// The edits of this node's CDI files for one container. They are read for each container that is created, because their
 /// paths change with the driver, and their device numbers with a boot.
 struct RequestedDevices: Sendable {
     private let edits: ContainerEdits
