@@ -1,4 +1,4 @@
-# Publishes a release for a tag such as v1.2.3. docs/development/releases.md names its secrets.
+# Publishes a release for a tag such as v1.2.3. deploy/releases.md names its secrets.
 # Only `check` and `sign` get the key, and only `publish` may write. None of them runs what `build` has compiled.
 name: Release
 

@@ -30,7 +30,7 @@ changes() {
 
 # Imports the key into a keyring that ends with this script, and sets `fingerprint`.
 import_key() {
-    local advice="docs/development/releases.md says how to set it"
+    local advice="deploy/releases.md says how to set it"
     [ -n "${RELEASE_KEY:-}" ] || fail "the secret RELEASE_KEY is empty: $advice"
     command -v gpg >/dev/null || fail "gpg is missing: apt install gnupg"
     export GNUPGHOME=$work/gnupg

@@ -53,7 +53,7 @@ public protocol ImagePort: Sendable {
     func unpackedBytes() async throws -> [String: Int64]
     /// Digests of the uncompressed layers in the build cache. They are kept even if no image uses them.
     func layersOfCache() async throws -> Set<String>
-    /// The files of each layer, as lines of text (docs/development/protocols.md, "An image's files").
+    /// The files of each layer, as lines of text (Protocols/protocols.md, "An image's files").
     func files(of name: String, platform: APIImagePlatform?) async throws -> ArchiveBody
     /// The manifest or manifest list, as the registry serves it.
     func manifest(of reference: String, credentials: APICredentials?) async throws -> [UInt8]

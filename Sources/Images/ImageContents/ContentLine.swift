@@ -1,7 +1,7 @@
 public import Primitives
 
 /// One line of a node's listing of an image's files, with tab-separated fields
-/// (docs/development/protocols.md, "An image's files").
+/// (Protocols/protocols.md, "An image's files").
 public enum ContentLine: Hashable, Sendable {
     case image(id: PrintableText, names: [PrintableText])
     /// The files that follow belong to this layer.

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Simulation
 
-/// The operations of a real cluster's clients, in the JSON format that docs/development/simulation.md describes.
+/// The operations of a real cluster's clients, in the JSON format that Tests/simulation.md describes.
 struct RecordedHistory {
     private struct Entry: Decodable {
         enum Kind: String, Decodable { case read, cas }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Fails if code is left that only served the upgrade to a version that is released by now.
 
-See "A new stored field" in docs/development/protocols.md.
+See "A new stored field" in Protocols/protocols.md.
 """
 import re
 import sys

@@ -1,6 +1,6 @@
 """Reads and writes are linearizable while managers are killed, paused and partitioned.
 
-The checker is `simulator --history`, from the folder of programs. docs/development/simulation.md has the format.
+The checker is `simulator --history`, from the folder of programs. Tests/simulation.md has the format.
 """
 
 import contextlib
