@@ -119,9 +119,15 @@ extension Docker {
         public var Purpose: String
         /// Quoted for a shell. The user fills in words in capitals.
         public var Command: String
+        /// The raw value of the ``Primitives/Remedy``, such as `service rollback <service>`, and the values of its
+        /// blanks. Nil for any other command.
+        public var Pattern: String?
+        public var Values: [String]?
 
         public init(_ purpose: String, _ remedy: Primitives.Remedy, _ values: any CustomStringConvertible...) {
             self.init(purpose, words: remedy.words(values))
+            Pattern = remedy.rawValue
+            Values = values.map { $0.description }
         }
 
         /// For another program's command.
