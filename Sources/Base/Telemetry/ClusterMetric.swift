@@ -54,7 +54,7 @@ public enum ClusterMetric: Metric, CaseIterable {
                 "swarm_http_certificate_expiry_timestamp_seconds",
                 "Unix time at which a host's certificate expires; 0 while it has none.")
         case .doorServing:
-            .gauge("swarm_http_node_serving", "Whether a node answers at the front door's ports (1) or not (0).")
+            .gauge("swarm_http_node_serving", "Whether a node answers at the reverse proxy's ports (1) or not (0).")
         case .problems: .gauge("swarm_problems", "Problems in swarmctl status by severity, without their consequences.")
         case .problem: .gauge("swarm_problem", "A problem or a consequence in swarmctl status; always 1.")
         }

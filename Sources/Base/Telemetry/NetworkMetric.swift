@@ -20,7 +20,7 @@ public enum NetworkMetric: Metric, CaseIterable {
             .counter("swarm_dns_forwarded_total", "DNS queries that this node forwarded to upstream resolvers.")
         case .responses:
             .counter(
-                "swarm_http_responses_total", "Responses of the front door on this node, by route and status class.")
+                "swarm_http_responses_total", "Responses of the reverse proxy on this node, by route and status class.")
         }
     }
 }

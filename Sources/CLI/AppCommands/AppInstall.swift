@@ -31,7 +31,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     @Option(help: "Name of the stack (default: the application's)") var name: String?
     @Option(help: ArgumentHelp("Set a variable of `app show`; repeatable", valueName: "name=value"))
     var set: [String] = []
-    @Flag(help: "Let the front door ask for a generated password, so that no stranger is the first visitor")
+    @Flag(help: "Let the reverse proxy ask for a generated password, so that no stranger opens the site first")
     var protect = false
     @Flag(help: "Agree to what the plan lists as access to the machine, which --yes does not")
     var allowHostAccess = false
@@ -126,7 +126,8 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
 
     private func lines(of app: Application) -> [String] {
         let offer =
-            "Many applications belong to their first visitor. With --protect, the front door asks for a password"
+            "In many apps, the first person to open the site becomes its admin. "
+            + "With --protect, the reverse proxy asks for a password"
         let isOpen = app.plan.services.contains { !$0.spec.ports.isEmpty }
         if protect { return app.lines + (isOpen ? ["--protect does not cover the published ports"] : []) }
         return app.lines + (app.hosts.isEmpty ? [] : [offer])

@@ -147,7 +147,7 @@ package struct Application {
 
     package var doorLogin: [String] {
         let text =
-            "The front door asks for the user admin and the password \(doorPassword). Note it: only its hash is kept"
+            "The reverse proxy asks for the user admin and the password \(doorPassword). Note it: only its hash is kept"
         return choices.protects == true ? [text] : []
     }
 

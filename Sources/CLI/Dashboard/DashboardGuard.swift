@@ -114,7 +114,7 @@ package struct DashboardGuard {
 
     mutating func judge(_ caller: DashboardCaller, at now: Duration = .zero) -> Verdict {
         guard proof?.isSame(as: caller.proof ?? "") ?? true else {
-            return .refused("the dashboard answers only by HTTPS, through the front door")
+            return .refused("the dashboard answers only by HTTPS, through the reverse proxy")
         }
         guard let host = caller.host, let name = DashboardGuard.name(in: host), isOwn(name) else {
             return .refused(

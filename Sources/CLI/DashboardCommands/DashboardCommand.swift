@@ -26,7 +26,7 @@ struct DashboardOpen: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "open", abstract: "Serve the dashboard until you end this command",
         discussion: """
-            Prints a link that works once, in one browser. It needs neither a user nor the front door. \
+            Prints a link that works once, in one browser. It needs neither a user nor the reverse proxy. \
             To serve the dashboard for good, see `swarmctl dashboard enable --help`; `swarmctl dashboard disable` ends that.
 
             With --password-file, people log in instead, in any number of browsers: with that password, or as themselves. \

@@ -15,9 +15,9 @@ package struct DashboardEnable: ClusterCommand {
     package static let configuration = CommandConfiguration(
         commandName: "enable", abstract: "Serve the dashboard for good, and print a link to choose a password",
         discussion: """
-            With a host name, the front door serves it, and orders its certificate. Otherwise each manager serves it at \
-            a port, with a self-signed certificate. Running the command again replaces these settings. The link is \
-            printed as long as no administrator has a password.
+            With a host name, the reverse proxy serves it, and orders its certificate. Otherwise each manager \
+            serves it at a port, with a self-signed certificate. Running the command again replaces these settings. \
+            The link is printed as long as no administrator has a password.
 
             EXAMPLES
               swarmctl dashboard enable --host swarm.example.com
@@ -25,7 +25,8 @@ package struct DashboardEnable: ClusterCommand {
             """)
 
     @OptionGroup package var connection: ConnectionOptions
-    @Option(help: ArgumentHelp("Host name at the front door; --host NAME means the same", valueName: "name"))
+    @Option(
+        help: ArgumentHelp("Host name that the reverse proxy serves; --host NAME means the same", valueName: "name"))
     var httpHost: String?
     @Option(help: "Port of the managers, without a host name (default: \(ServedDashboard.usualPort))") var port: UInt16?
     @Option(help: ArgumentHelp("Administrator who gets the link (default: admin)", valueName: "name")) var user: String?
@@ -35,7 +36,8 @@ package struct DashboardEnable: ClusterCommand {
 
     package func validate() throws {
         if httpHost != nil, port != nil {
-            throw ValidationError("--host and --port cannot be used together: a host name has the front door's ports")
+            throw ValidationError(
+                "--host and --port cannot be used together: a host name has the reverse proxy's ports")
         }
     }
 

@@ -152,7 +152,7 @@ extension HostReadings {
         // These are notes, because visitors may be meant to arrive at other nodes only.
         for number in doorPorts {
             let port = HostFirewall.Port(kind: .tcp, number: number, isPublic: true)
-            check(port, .note, use: "services with a host name (x-http)", users: "visitors")
+            check(port, .note, use: "services with a host name (x-http)", users: "clients")
         }
         return found
     }

@@ -92,7 +92,7 @@ package final class ProxyControl: Sendable {
                 followed.withLock { $0 = latest }
                 changes.withLock { $0.followed = wished }
                 let before = current.withLock { exchange(&$0, with: status) }
-                if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
+                if status.fault != before.fault, !status.fault.isEmpty { report("reverse proxy: \(status.fault)") }
                 if entryPlan != nil, !exchange(&work.isSweeping, with: true) { Task { await self.sweep() } }
             }
         }
@@ -112,7 +112,7 @@ package final class ProxyControl: Sendable {
     package func watchForHangs() async {
         var watchdog = ProxyWatchdog(process)
         while (try? await PollTimer.wait(.milliseconds(HangDetector.intervalMilliseconds))) != nil {
-            if watchdog.sample(now: Clock.now) { report("front door: the proxy is started again: it hangs") }
+            if watchdog.sample(now: Clock.now) { report("the reverse proxy is started again: it hangs") }
             let health = watchdog.health
             latestHealth.withLock { $0 = health }
         }
@@ -239,7 +239,7 @@ package final class ProxyControl: Sendable {
         } catch {
             plan.door.settings.hostPorts = held
             plan.faults.append(
-                "the front door stays at ports \(held.map { String($0) }.joined(separator: " and ")): \(error)")
+                "the reverse proxy stays at ports \(held.map { String($0) }.joined(separator: " and ")): \(error)")
         }
         for port in plan.door.settings.hostPorts {
             if let rival = plan.portRivals[port] {

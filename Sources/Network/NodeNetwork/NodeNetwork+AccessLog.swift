@@ -24,7 +24,7 @@ extension NodeNetwork {
 
     static func reasonForNoAccessLog(_ door: DoorOrder?) -> String? {
         guard let door else {
-            return "the front door is off, because no service has a host name: give one `x-http` or `--http`"
+            return "the reverse proxy is off, because no service has a host name: give one `x-http` or `--http`"
         }
         guard door.settings.hasAccessLog else {
             return "the access log is off: turn it on with \(Remedy.enableAccessLog)"

@@ -94,7 +94,7 @@ class Applications(CatalogueCase):
         self.fails_with("needs a host name", self.install, self.name)
         self.fails_with("add --yes", self.app, "install", self.name, "--resolve-image=never", *host)
         plan = self.install(self.name, *host, "--dry-run").output
-        self.assertRegex(plan, "(?s)spells out.*ADMIN_PASSWORD.*first visitor.*--protect.*read-only.*key.conf")
+        self.assertRegex(plan, "(?s)spells out.*ADMIN_PASSWORD.*first person.*--protect.*read-only.*key.conf")
         self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "")
 
         output = self.install(self.name, *host, "--set", "TITLE=a $b #c", TITLE="mine", KEY="mine").output

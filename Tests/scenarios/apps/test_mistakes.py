@@ -102,7 +102,8 @@ class Mistakes(Site):
         clients, outputs = {kind: deploy(kind, keys, "--timeout=40s") for kind, keys in cases.items()}, {}
         for kind, client in clients.items():
             # Only the cluster's first route gets the note on the front door.
-            outputs[kind] = "".join(line for line in client.stdout if not line.startswith(("    ", "The front door")))
+            skipped = ("    ", "The reverse proxy")
+            outputs[kind] = "".join(line for line in client.stdout if not line.startswith(skipped))
             print(f"{kind}: {len(outputs[kind].split())} words:\n{outputs[kind]}")
             self.assertIn(client.wait(), (2, 3), outputs[kind])
         return outputs
@@ -311,7 +312,8 @@ class DjangoMistakes(Site, Cell):
 
     def deploys(self, code: str, status: int) -> None:
         self.release()
-        self.assertNotIn("visitors", self.deploy(self.file(variables(AT_START=code))).output)
+        output = self.deploy(self.file(variables(AT_START=code))).output
+        self.assertNotRegex(output, "(answers|redirects) clients|the site's host name|rejects requests")
         self.answers(status)
 
     def test_new_login(self) -> None:

@@ -56,13 +56,13 @@ extension FrontDoor {
         if dashboard.host.isEmpty, hostPorts.contains(dashboard.port) {
             throw Failure(
                 .alreadyExists,
-                "the front door and the dashboard cannot both have port \(dashboard.port): give the dashboard a host "
+                "the reverse proxy and the dashboard cannot both have port \(dashboard.port): give the dashboard a host "
                     + "name or another port, as with \(Remedy.moveDashboard)")
         }
         guard dashboard.host.isEmpty || tables.ingressNetwork != nil else {
             throw Failure(
                 .failedPrecondition,
-                "the front door reaches the dashboard through the ingress network, and there is none: "
+                "the reverse proxy reaches the dashboard through the ingress network, and there is none: "
                     + "create it with \(Remedy.createIngress)")
         }
     }

@@ -35,7 +35,7 @@ package enum MaintenanceRoute: SubjectRoute {
                 guard tables.services(ofStack: name).contains(where: \.spec.hasRoutes) else {
                     throw Failure(
                         .failedPrecondition,
-                        "stack \(name) has no host name, and only the front door can show a maintenance page: "
+                        "stack \(name) has no host name, and only the reverse proxy can show a maintenance page: "
                             + "give a service `x-http`")
                 }
                 var maintenance = tables.maintenance(ofStack: name) ?? StackMaintenance(since: api.cluster.now())

@@ -98,14 +98,14 @@ struct NginxProxySettings: ProxySettings {
                 throw ProxyTranslation.refusal("\(name) is not understood")
             }
             if name.hasPrefix("LETSENCRYPT_") || Self.droppedVariables.contains(name) {
-                notes.append("\(name) is ignored by the front door")
+                notes.append("\(name) is ignored by the reverse proxy")
             }
         }
         for label in labels {
             guard Self.droppedLabels.contains(label) else {
                 throw ProxyTranslation.refusal("\(Self.labelPrefix)\(label) is not understood")
             }
-            notes.append("\(Self.labelPrefix)\(label) is ignored by the front door")
+            notes.append("\(Self.labelPrefix)\(label) is ignored by the reverse proxy")
         }
     }
 

@@ -236,7 +236,7 @@ struct TraefikLabels: ProxySettings {
             case ".cookie.maxage": if value != "0" { parts.append("Max-Age=" + value) }
             case ".cookie.domain": parts.append("Domain=" + value)
             case ".cookie.path" where value == "/": break
-            default: notes.append("\(key) is ignored: the front door's cookie has no such option")
+            default: notes.append("\(key) is ignored: the reverse proxy's cookie has no such option")
             }
         }
         return options.isEmpty ? nil : parts.joined(separator: "; ")

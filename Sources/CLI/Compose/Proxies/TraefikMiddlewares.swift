@@ -26,7 +26,7 @@ struct TraefikMiddlewares {
         "contenttypenosniff": ("x-content-type-options", "nosniff"),
     ]
     /// The middlewares that are dropped, each with the consequence.
-    private static let dropped = ["retry": "the front door retries by its own rules"]
+    private static let dropped = ["retry": "the reverse proxy retries by its own rules"]
 
     /// - Parameter settings: the labels of one middleware, with keys such as `stripprefix.prefixes`.
     mutating func append(_ settings: [String: String], named name: String, _ notes: inout [String]) throws(Failure) {

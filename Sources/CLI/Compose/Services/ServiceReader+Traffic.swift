@@ -67,7 +67,7 @@ extension StackReader {
             guard let field = own ?? service["x-autoscale"]?.written("requests") else { continue }
             try miss(
                 ComposeError(
-                    "\(field.path) acts on the front door's requests: give the service a host name with x-http",
+                    "\(field.path) acts on the reverse proxy's requests: give the service a host name with x-http",
                     at: field.keyPlace))
         }
     }

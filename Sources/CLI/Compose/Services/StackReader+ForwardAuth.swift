@@ -13,7 +13,7 @@ extension StackReader {
                 services[index].spec.labels[HTTPRoute.label(.forwardAuth, ofRoute: route.number)] = auth.description
                 guard !target.spec.needsIngress, let field = root["services"]?[services[index].key] else { continue }
                 diagnostics.warn(
-                    "\(field.path): \(route.hosts[0]) will refuse all requests, because the front door cannot reach "
+                    "\(field.path): \(route.hosts[0]) will refuse all requests, because the reverse proxy cannot reach "
                         + "its forward_auth service \(target.key): give that service a route with x-http",
                     at: field.keyPlace)
             }

@@ -36,7 +36,7 @@ function applicationForm(id, request, state, tell, fail) {
   const protects = element("input", {name: "protect", type: "checkbox"}), plan = element("pre", {className: "output", tabIndex: 0});
   const access = box(""), line = commandLine(), next = element("button", {className: "primary", disabled: true}, "Open in the editor");
   const address = box("", element("label", {}, "Host name", host), element("label", {className: "tick"}, protects,
-    "Let the front door ask for a password. Many applications belong to their first visitor."));
+    "Let the reverse proxy ask for a password. In many apps, the first person to open the site becomes its admin."));
   const form = element("form", {className: "app"}, plan, box("", element("label", {}, "Stack", stack), address, access, box("controls", next), state, line));
   const choices = () => ({stack: stack.value || undefined, host: host.value.trim() || undefined, protects: protects.checked});
   let asked = [];

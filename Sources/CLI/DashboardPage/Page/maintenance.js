@@ -16,7 +16,7 @@ function startMaintenance({name, story, refresh}) {
       ["Your own page, in HTML (optional)", element("textarea", {name: "page", spellcheck: false, value: Page})]],
     same: ({allow, page}) => command("stack", "maintenance", "on", ...page || Page ? ["--page", page && "FILE"] : [], ...allowing(allow), name),
     wish: ({allow, page}) => ({name, page, allow: networksIn(allow)}),
-    cost: () => `Visitors of ${story.addresses.join(", ")} get a page with status 503 until you end it, also after deployments. `
+    cost: () => `Clients of ${story.addresses.join(", ")} get a page with status 503 until you end it, also after deployments. `
       + "Tasks keep running, and published ports stay open.",
   });
 }
@@ -24,7 +24,7 @@ function startMaintenance({name, story, refresh}) {
 const endMaintenance = ({name, refresh}) => act({
   title: `End the maintenance of ${name}`, verb: "End maintenance", path: "stack/reopen", done: refresh,
   same: () => command("stack", "maintenance", "off", name), wish: () => ({name}),
-  cost: () => "All visitors reach the application again.",
+  cost: () => "All clients reach the application again.",
 });
 
 export function maintenance(stack) {
@@ -36,7 +36,7 @@ export function maintenance(stack) {
   return {start, banner, show({maintenance: state, addresses}) {
     [start.hidden, banner.hidden] = [state.On || !addresses.length, !state.On];
     if (!state.On) return;
-    put(text, ` since ${clock(state.Since)}. Visitors get a page with status 503`
+    put(text, ` since ${clock(state.Since)}. Clients get a page with status 503`
       + (state.Allow?.length ? `, except from ${state.Allow.join(", ")}.` : "."));
   }};
 }

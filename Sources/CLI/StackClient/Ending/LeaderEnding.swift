@@ -43,7 +43,8 @@ struct LeaderEnding {
                 return view
             }
             if let limit = policy.rollbackWait.limit, waited >= max(limit, Self.startTimeout) { return view }
-            let states = starting.map { "\($0): completing its start" } + watched.map { "\($0): watched for failures" }
+            let states =
+                starting.map { "\($0): completing its start" } + watched.map { "\($0): monitoring for failures" }
             if !states.isEmpty { printer.show(states.joined(separator: ", "), problems: []) }
         }
     }

@@ -21,7 +21,7 @@ extension StackPlan {
             if let ingress, hasRoute || own.count < names.count { own.append(ingress) }
             if own.isEmpty || own.contains(where: { setting.ranges.contains(where: $0.overlaps) }) { return nil }
             var remedies = names.map { subnets[$0]?.description ?? "the subnet in `swarmctl network inspect \($0)`" }
-            if hasRoute, let ingress { remedies = ["\(ingress) for the front door"] }
+            if hasRoute, let ingress { remedies = ["\(ingress) for the reverse proxy"] }
             return ComposeWarning(
                 "\(setting.path) lists a range in Docker's \(ListedRanges.dockerPool), but none that covers the service's "
                     + "networks: if it means a proxy or other containers, add \(remedies.joined(separator: ", or "))",

@@ -33,7 +33,7 @@ enum RouteConflict {
             }
             if !claims.isEmpty, let port = spec.port(ofDoor: doorPorts) {
                 conflicts.append(
-                    "the front door takes port \(port) for this service's host name: do not publish it as well")
+                    "the reverse proxy takes port \(port) for this service's host name: do not publish it as well")
             }
             conflicts += (others + specs[..<index]).compactMap { spec.httpConflict(with: $0, doorPorts: doorPorts) }
             if let conflict = conflicts.first { return "service \(spec.name): \(conflict)" }

@@ -21,7 +21,7 @@ package struct DoorReport {
         var notices: [String] = []
         if !claims.isEmpty, status.Routes.isEmpty {
             notices.append(
-                "The front door takes \(portsText) of every node, as long as any service has a host name.")
+                "The reverse proxy takes \(portsText) of every node, as long as any service has a host name.")
         }
         if status.Settings.ACMEDirectory == ACMESettings.defaultDirectory,
             claims.contains(where: FrontDoor().ordersCertificate),
@@ -135,7 +135,7 @@ extension EngineClient {
         do {
             let notice =
                 isQuiet
-                ? nil : "Waiting up to \(CommandLimits.doorWaitSeconds) s for the front door and its certificates"
+                ? nil : "Waiting up to \(CommandLimits.doorWaitSeconds) s for the reverse proxy and its certificates"
             let report = try await withNotice(notice, after: CommandLimits.doorSilenceSeconds, to: output) {
                 while true {
                     let report = try await doorReport().only(names)

@@ -9,7 +9,7 @@ import SwarmClient
 
 struct HTTPCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "http", abstract: "Manage the front door: host names and certificates",
+        commandName: "http", abstract: "Manage the reverse proxy: host names and certificates",
         subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self, HTTPRenew.self, HTTPLogs.self])
 }
 
@@ -49,7 +49,7 @@ struct HTTPList: ClusterCommand {
 
 struct HTTPInspect: ClusterCommand {
     static let configuration = CommandConfiguration(
-        commandName: "inspect", abstract: "Show the front door's settings, routes and nodes",
+        commandName: "inspect", abstract: "Show the reverse proxy's settings, routes and nodes",
         discussion: "EXAMPLE: swarmctl http inspect --format '{{json .Settings}}'")
 
     @OptionGroup var connection: ConnectionOptions
@@ -96,7 +96,7 @@ struct HTTPRenew: ClusterCommand {
 
 struct HTTPSet: ClusterCommand {
     static let configuration = CommandConfiguration(
-        commandName: "set", abstract: "Change the front door's settings",
+        commandName: "set", abstract: "Change the reverse proxy's settings",
         discussion: """
             Settings without an option stay as they are. An empty value restores the default.
 
@@ -155,7 +155,7 @@ struct HTTPSet: ClusterCommand {
     func run(_ engine: EngineClient) async throws {
         let request = try request(contents: Surroundings.current.contents)
         try await engine.send("POST", EngineClient.doorPath, [], request)
-        Console.line("Changed the front door's settings")
+        Console.line("Changed the reverse proxy's settings")
         if ports != nil, try await engine.doorReport().status.Nodes.count > 1 {
             Console.error("A node on which a new port is taken stays at its old ones: `swarmctl http ls` names it.")
         }

@@ -39,7 +39,7 @@ struct HTTPLogs: ClusterCommand {
     private func nodeID(_ engine: EngineClient) async throws -> String {
         if let node, node != "self" { return try await engine.get(["nodes", node], as: Docker.Node.self).ID }
         let id = try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
-        guard !id.isEmpty else { throw CommandFailure("this node is not part of a swarm, so it has no front door") }
+        guard !id.isEmpty else { throw CommandFailure("this node is not part of a swarm, so it has no reverse proxy") }
         return id
     }
 }

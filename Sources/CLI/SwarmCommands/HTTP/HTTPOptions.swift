@@ -4,7 +4,8 @@ import SwarmClient
 
 /// The options of a service's first route, which is stored in its labels.
 struct HTTPOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Serve this host at the front door of every node; repeatable", valueName: "host"))
+    @Option(
+        help: ArgumentHelp("Serve this host through the reverse proxy of every node; repeatable", valueName: "host"))
     var http: [String] = []
     @Option(
         help: ArgumentHelp(

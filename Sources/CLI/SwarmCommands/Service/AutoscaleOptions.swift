@@ -22,7 +22,8 @@ struct AutoscaleOptions: ParsableArguments {
         transform: FlagValue.absolute)
     var autoscaleMemory: String?
     @Option(
-        help: "Target for the requests to a task through the front door, such as 100/s", transform: FlagValue.absolute)
+        help: "Target for the requests to a task through the reverse proxy, such as 100/s",
+        transform: FlagValue.absolute)
     var autoscaleRequests: String?
     @Option(help: "Time for which there must be too many replicas before some are removed (default: 5m)")
     var autoscaleDownAfter: String?

@@ -50,7 +50,7 @@ struct MaintenanceOn: ClusterCommand {
 
 struct MaintenanceOff: ClusterCommand {
     static let configuration = CommandConfiguration(
-        commandName: "off", abstract: "Let visitors reach a stack again",
+        commandName: "off", abstract: "Let clients reach a stack again",
         discussion: "EXAMPLE: swarmctl stack maintenance off shop")
 
     @OptionGroup var connection: ConnectionOptions

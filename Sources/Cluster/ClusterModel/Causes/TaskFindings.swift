@@ -52,12 +52,12 @@ public struct TaskFindings: OptionSet, Hashable, Sendable {
                     + "new, remove the service and its volumes, and deploy again")
         }
         if contains(.refusedHost) {
-            let whom = contains(.lostVisitors) ? "a host name that the previous version served" : "visitors"
+            let whom = contains(.lostVisitors) ? "a host name that the previous version served" : "clients"
             texts.append("it answers \(whom) with 400 or 421. \(FirstAnswer.hostRemedy)")
         }
         if contains(.redirectLoop) {
             texts.append(
-                "it redirects visitors to the address that they asked for. Let the application trust the header "
+                "it redirects clients to the address that they asked for. Let the application trust the header "
                     + "X-Forwarded-Proto, as with Django's SECURE_PROXY_SSL_HEADER")
         }
         if contains(.speaksTLS) {

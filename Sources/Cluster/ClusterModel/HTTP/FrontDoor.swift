@@ -5,7 +5,7 @@ public struct FrontDoor: Hashable, Sendable {
     /// The standard ports of HTTP and HTTPS. Relays use them inside the ingress network, whatever ``hostPorts`` are.
     public static let ports: [UInt16] = [80, 443]
     /// The remedy for a port that another program needs.
-    public static let moveRemedy = "move the front door with \(Remedy.moveDoor)"
+    public static let moveRemedy = "move the reverse proxy with \(Remedy.moveDoor)"
     /// The node label that makes a node an entry node (`true`), or keeps a manager from being one (`false`).
     public static let entryLabel = OwnLabel.entryNode.name
     /// The statuses for which a page can be set.

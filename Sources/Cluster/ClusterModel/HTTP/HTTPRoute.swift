@@ -350,13 +350,13 @@ extension ServiceSpec {
     ///   - claims: this service's ``httpClaims``, if the caller has them.
     public func httpConflict(with other: ServiceSpec, doorPorts: [UInt16], claims: [HTTPClaim]? = nil) -> String? {
         if let port = port(ofDoor: doorPorts), other.hasRoutes {
-            return "port '\(port)' is already in use by the front door, which service '\(other.name)' needs: "
+            return "port '\(port)' is already in use by the reverse proxy, which service '\(other.name)' needs: "
                 + "give this service a host name with x-http, or publish another port"
         }
         guard hasRoutes else { return nil }
         if let port = other.port(ofDoor: doorPorts) {
             return
-                "the front door needs port '\(port)', which service '\(other.name)' publishes: remove that port first, "
+                "the reverse proxy needs port '\(port)', which service '\(other.name)' publishes: remove that port first, "
                 + "or \(FrontDoor.moveRemedy)"
         }
         let taken = other.httpClaims

@@ -5,7 +5,7 @@ public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
     public static let label = OwnLabel.firstAnswer.name
     /// The statuses with which applications refuse a host name. A login has others.
     public static let refusingStatuses: [UInt16] = [400, 421]
-    public static let hostRemedy = "Allow the visitors' host name in the application, as with Django's ALLOWED_HOSTS"
+    public static let hostRemedy = "Allow the site's host name in the application, as with Django's ALLOWED_HOSTS"
 
     public let host: String
     /// A route's port, or ``HTTPRoute/exposedPort``.

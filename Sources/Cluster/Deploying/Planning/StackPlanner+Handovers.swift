@@ -15,7 +15,7 @@ extension StackPlanner {
             let yieldsRoutes = spec.httpConflict(with: existing.spec, doorPorts: doorPorts) != nil
             if moved.isEmpty, !yieldsRoutes { continue }
             if yieldsRoutes, let port = existing.spec.port(ofDoor: doorPorts) {
-                moves.append("Published port \(port) moves from service \(other.name) to the front door")
+                moves.append("Published port \(port) moves from service \(other.name) to the reverse proxy")
             }
             names.append(other.name)
             moves += moved.map { "Published port \($0.publishedPort) moves from service \(other.name) to \(spec.name)" }

@@ -91,7 +91,7 @@ public struct FirstStartWatch: Sendable {
         }
         guard isWatching, progress.verdict == .converged else { return }
         progress.verdict = .working
-        progress.summary += ", watched for failures"
+        progress.summary += ", monitoring for \(needed.inSeconds)"
         progress.watchTime = needed + WaitLimits.settleTime
     }
 

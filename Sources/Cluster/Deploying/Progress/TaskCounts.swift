@@ -19,6 +19,6 @@ struct TaskCounts: Hashable {
         guard goal > 0, isUnderWay || hasOutdated else { return "\(running)/\(goal) running" }
         let isRollback = update == .rollbackStarted || update == .rollbackPaused
         let text = "\(running) running, \(updated) of \(goal) \(isRollback ? "rolled back" : "updated")"
-        return isUnderWay && updated >= goal ? text + ", watched for failures" : text
+        return isUnderWay && updated >= goal ? text + ", monitoring for failures" : text
     }
 }

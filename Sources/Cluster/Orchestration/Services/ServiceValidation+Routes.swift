@@ -11,15 +11,15 @@ extension ServiceValidation {
         if routes.isEmpty { return }
         if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
         guard spec.task.hasInterfaces else {
-            throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")
+            throw refuse("the reverse proxy cannot reach tasks in the network host or none: use an overlay network")
         }
         if let port = spec.port(ofDoor: tables.doorPorts) {
-            throw refuse("the front door takes port \(port) for this service's host name: do not publish it as well")
+            throw refuse("the reverse proxy takes port \(port) for this service's host name: do not publish it as well")
         }
         guard tables.ingressNetwork != nil else {
             throw Failure(
                 .failedPrecondition,
-                "the front door reaches tasks through the ingress network, and there is none: "
+                "the reverse proxy reaches tasks through the ingress network, and there is none: "
                     + "create it with \(Remedy.createIngress)")
         }
         let claims = spec.httpClaims
@@ -75,7 +75,8 @@ extension ServiceValidation {
 
     static func needsRoute(_ label: String) -> Failure {
         refuse(
-            "the label \(label) acts on the front door's requests: give the service a host name with x-http or --http")
+            "the label \(label) acts on the reverse proxy's requests: give the service a host name with x-http or --http"
+        )
     }
 
     private static func checkSecrets(of route: HTTPRoute, _ tables: ClusterTables) throws(Failure) {

@@ -437,7 +437,7 @@ struct UpdatePass {
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }
         if service.spec.hasRoutes, service.previousSpec?.port(ofDoor: tables.doorPorts) != nil {
-            let reason = "tasks are stopped first, because the front door needs their published port"
+            let reason = "tasks are stopped first, because the reverse proxy needs their published port"
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }
         // A new task started alongside the old one would get an empty volume.

@@ -112,7 +112,7 @@ package final class AccessLogReceiver: Sendable {
             state.warnedAt = now
             return true
         }
-        if isDue { report("front door: lines of the access log are lost: \(reason)") }
+        if isDue { report("reverse proxy: lines of the access log are lost: \(reason)") }
         return isDue
     }
 }

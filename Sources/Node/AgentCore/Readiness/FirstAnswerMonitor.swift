@@ -51,7 +51,7 @@ struct FirstAnswerMonitor: Sendable {
             task.comparedVersion.map { predecessorAdmits ?? $0.admittedAddresses.contains(address) } == true
         if let kind = answer.refusal, wasAdmitted, !isGuessed {
             refusal = (kind, refusal?.since ?? now)
-            fault = "it turns visitors away"
+            fault = "it rejects requests"
         } else {
             refusal = nil
             if fault == nil { findings = answer.refusal?.union(wasAdmitted ? .lostVisitors : []) ?? [] }

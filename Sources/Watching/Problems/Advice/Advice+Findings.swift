@@ -27,7 +27,8 @@ extension Advice {
             add(.memoryKill, .memoryKill, "A task of \(name) has run out of memory", raise(.limitMemory))
             add(.refusedFork, .refusedFork, "A task of \(name) has run out of processes", raise(.limitProcesses))
             add(
-                [.refusedHost, .lostVisitors], .refusedHost, "\(name) refuses the visitors of its previous version",
+                [.refusedHost, .lostVisitors], .refusedHost,
+                "\(name) rejects requests that its previous version served",
                 service.logRemedy)
             add(.redirectLoop, .redirectLoop, "The first answer of \(name) was a redirect to itself", service.logRemedy)
         }

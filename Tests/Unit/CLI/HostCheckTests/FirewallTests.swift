@@ -67,12 +67,12 @@ import Testing
         let ufw = FirewallTests.table(
             "ip filter", policy: "drop", "jump ufw-not-local\njump ufw-user-input",
             ["ufw-not-local": "fib daddr type local return\ndrop", "ufw-user-input": allowed])
-        #expect(remedies(ufw) == ["Open it for visitors: ufw allow 80/tcp"])
+        #expect(remedies(ufw) == ["Open it for clients: ufw allow 80/tcp"])
         let firewalld = FirewallTests.table(
             "inet firewalld", policy: "accept", "jump zones\nreject with icmpx admin-prohibited",
             ["zones": "iifname \"swarm0\" goto trusted\ngoto public", "trusted": "accept", "public": allowed])
         let command = "firewall-cmd --permanent --add-port=80/tcp && firewall-cmd --reload"
-        #expect(remedies(firewalld) == ["Open it for visitors: " + command])
+        #expect(remedies(firewalld) == ["Open it for clients: " + command])
         let other = FirewallTests.table("ip other", policy: "accept", "udp dport 4789 drop", [:])
         #expect(remedies(ufw + other).first?.contains("nft insert rule ip other in udp dport 4789 accept") == true)
     }

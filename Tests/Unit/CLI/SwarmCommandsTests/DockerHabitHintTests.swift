@@ -23,7 +23,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("environment: {P: 172.16.0.0/12}, x-http: {host: a.test, port: 80}", "add 10.0.0.0/20 for the front door"),
+        ("environment: {P: 172.16.0.0/12}, x-http: {host: a.test, port: 80}", "add 10.0.0.0/20 for the reverse proxy"),
         ("command: '--trust 192.168.0.0/16,172.18.0.1/16'", "add 10.0.16.0/24"),
         ("environment: {P: '172.16.0.0/12 10.0.0.0/8'}", nil), ("environment: {P: '172.16.0.0/12,0.0.0.0/0'}", nil),
         ("environment: {P: 172.32.0.0/16, Q: 172.0.0.0/8}", nil), ("labels: {range: 172.16.0.0/12}", nil),

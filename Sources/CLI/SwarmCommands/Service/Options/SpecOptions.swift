@@ -55,7 +55,7 @@ struct SpecOptions: ParsableArguments {
     @OptionGroup(title: "Node") var host: HostOptions
     @OptionGroup(title: "Health") var health: HealthOptions
     @OptionGroup(title: "Readiness") var readiness: ReadinessOptions
-    @OptionGroup(title: "Front door") var routes: HTTPOptions
+    @OptionGroup(title: "Reverse proxy") var routes: HTTPOptions
     @OptionGroup(title: "Restart") var restart: RestartOptions
     @OptionGroup(title: "Updates") var update: UpdateOptions
     @OptionGroup(title: "Rollbacks") var rollback: RollbackOptions
