@@ -43,7 +43,7 @@ public struct Confinement {
         return Confinement(of: stack, in: tables).mayEnter(ServiceSpec(name: task.serviceName, task: task.spec))
     }
 
-    func mayEnter(_ spec: ServiceSpec) -> Bool {
+    public func mayEnter(_ spec: ServiceSpec) -> Bool {
         (spec.task.isConfined || policy.allows(.unconfined)) && mayReach(spec)
     }
 
