@@ -253,7 +253,7 @@ test-teams: test-deps build ## Let two teams deploy the shop side by side, and c
 	@Tests/scenarios/run.py $(RELEASE) --all RealFilesOfTeams
 	@Tests/scenarios/shop/shop.sh $(RELEASE) ShopsOfTeams
 
-test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
+test-docker-py: build ## Run docker-py's integration suite: a failure must be a documented difference.
 	@Tests/peers/docker-py/docker-py.sh $(RELEASE)
 
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.

@@ -1,10 +1,10 @@
-"""Compares two records of the probe, and holds their differences against the manual's table."""
+"""Compares two records of the probe, and holds their differences against the table in differences.md."""
 import ipaddress
 import re
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
-PAGE = "docs/reference/differences.md"
+PAGE = "Tests/peers/inside/differences.md"
 HEAD = "| case | what differs | here |"
 # Counters and random numbers, which differ between any two readings.
 VARYING = re.compile(r"sysctl\.(fs\.(aio-nr|dentry-state|file-nr|inode-nr|inode-state|quota\..*)"

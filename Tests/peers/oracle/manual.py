@@ -1,4 +1,4 @@
-"""Reads the tables of docs/reference/differences.md that begin with the column `request`."""
+"""Reads the tables of Tests/peers/oracle/differences.md that begin with the column `request`."""
 
 import re
 import sys
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from comparison import matches, within
 
-PAGE = "docs/reference/differences.md"
+PAGE = "Tests/peers/oracle/differences.md"
 
 
 @dataclass(frozen=True)

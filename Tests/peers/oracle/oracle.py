@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """oracle.py [--all] PROGRAMS [SUBJECT…]: compares the answers of Docker's daemon and of swarmd to the same requests.
 
-A difference fails unless docs/reference/differences.md lists it, and so does an entry there that no longer differs.
+A difference fails unless Tests/peers/oracle/differences.md lists it, and so does an entry there that no longer differs.
 `--all` also prints the differences that the page lists. A SUBJECT is a file of `subjects`, such as `tasks`;
 with one, outdated entries are not reported. Needs root, and Debian's docker.io and docker-registry.
 """
