@@ -33,6 +33,9 @@ public struct Cluster: Hashable, Sendable {
     public var frontDoor = FrontDoor()
     /// Nil until the first invitation.
     public var userAuthority: UserAuthority?
+    public var identityProvider: IdentityProvider?
+    /// Oldest first. The list outlasts the provider's settings.
+    public var blockedPeople: [BlockedPerson] = []
     public var notifications = Notifications()
     /// The ids of the advice that administrators have dismissed, oldest first.
     public var dismissedAdvice: [String] = []
@@ -104,6 +107,8 @@ extension Cluster: StructMessage {
         try coder.field(140, "awaited", &missing)
         awaited = missing ?? .blank
         try coder.field(150, "user_authority", &userAuthority)
+        try coder.field(151, "identity_provider", &identityProvider)
+        try coder.list(152, "blocked_people", &blockedPeople)
         var notified = notifications == .blank ? nil : notifications
         try coder.field(160, "notifications", &notified)
         notifications = notified ?? .blank

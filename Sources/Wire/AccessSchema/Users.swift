@@ -18,6 +18,7 @@ extension AccessJSON {
         /// True or absent.
         public var HasPassword: Bool?
         public var HasSecondFactor: Bool?
+        public var Provider: ProviderUser?
 
         public init() {}
     }
@@ -59,6 +60,8 @@ extension AccessJSON {
         public var LinkForSeconds: Int64?
         /// Removes the password, the second factor and an unused link, and ends their sessions.
         public var RemoveLogin: Bool?
+        /// Makes a link, valid this long, that binds the user to the person who logs in with it at the provider.
+        public var ProviderLinkForSeconds: Int64?
 
         public init() {}
     }
@@ -69,6 +72,8 @@ extension AccessJSON {
         public var Invitation: String?
         /// For ``PasswordLink``. The cluster stores only its digest.
         public var LinkSecret: String?
+        /// The whole address. The cluster stores only the digest of its secret.
+        public var ProviderLink: String?
         public var Warnings: [String] = []
 
         public init(User: AccessJSON.User) { self.User = User }
@@ -83,6 +88,7 @@ extension AccessJSON {
         public var Deploy: [String] = []
         public var View: [String] = []
         public var Origin = ""
+        public var IsByProvider: Bool?
         public var ExpiresAt: String?
         /// True or absent.
         public var HasPassword: Bool?
@@ -163,6 +169,7 @@ extension AccessJSON {
         public var Origin: String?
         /// Only asks for the user of the key or link, and opens no session.
         public var IsQuery: Bool?
+        public var Provider: ProviderStep?
 
         public init() {}
 
@@ -184,6 +191,7 @@ extension AccessJSON {
         /// The password was right, and the login must be repeated with a code.
         public var NeedsCode: Bool?
         public var RetryInSeconds: Int64?
+        public var Provider: ProviderOffer?
 
         public init(User: String? = nil, Socket: String? = nil, Refusal: String? = nil) {
             self.User = User

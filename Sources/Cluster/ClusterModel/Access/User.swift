@@ -24,6 +24,7 @@ public struct User: Hashable, Sendable {
     public var login: PersonalLogin?
     /// Sets the password once, and so replaces ``login``.
     public var link: OneTimeSecret?
+    public var provider: ProviderAccount?
 
     public init(id: UserID, name: String) {
         self.id = id
@@ -47,6 +48,7 @@ extension User: StructMessage {
         try coder.list(10, "tickets", &tickets)
         try coder.field(11, "login", &login)
         try coder.field(12, "link", &link)
+        try coder.field(14, "provider", &provider)
     }
 }
 

@@ -77,6 +77,8 @@ extension ClusterTables {
             repositories: cluster.repositories)
         for index in settings.repositories.indices { settings.repositories[index].check = nil }
         (settings.frontDoor, settings.recovery) = (cluster.frontDoor, cluster.recovery)
+        settings.identityProvider = cluster.identityProvider
+        settings.blockedPeople = cluster.blockedPeople
         add(settings.serialized())
         // The last state has the single files that a restore has replaced.
         if let restore = cluster.stackRestores.last(where: { $0.phase == .done }) { add("restore \(restore.number)") }
