@@ -110,6 +110,7 @@ extension ContainerSpec: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "image", &image)
         try coder.map(2, "labels", &labels)
+        coder.isNew(if: labels[OwnLabel.copiedFiles.name] != nil)
         try coder.list(3, "command", &command)
         try coder.list(4, "arguments", &arguments)
         try coder.field(5, "hostname", &hostname)

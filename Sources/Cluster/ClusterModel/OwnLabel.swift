@@ -29,6 +29,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
     // Containers.
     case allow = "swarm.allow"
     case appArmorRequired = "swarm.apparmor.required"
+    case copiedFiles = "swarm.copied-files"
     case domainName = "swarm.domainname"
     case egress = "swarm.egress"
     case firstAnswer = "swarm.first-answer"
@@ -109,6 +110,7 @@ public enum OwnLabel: String, Hashable, Sendable, CaseIterable {
         case .sticky: Row([.service], .boolean, .deployer, onContainer: .refused)
         case .allow: Row([.container], .addresses, .deployer, extent: .keys)
         case .appArmorRequired: Row([.container], .boolean, .deployer)
+        case .copiedFiles: Row([.container], .paths, .client)
         case .domainName: Row([.container], .name, .deployer)
         case .egress: Row([.container], .addresses, .deployer)
         case .firstAnswer: Row([.container], .text, .deployer)

@@ -26,6 +26,20 @@ public struct PolicyView: Codable, Hashable, Sendable {
     }
 }
 
+/// The steps after which a stack's deployers can deploy it and enter its tasks: the answer of `/stacks/{name}/entry`.
+public struct StackEntry: Codable, Hashable, Sendable {
+    /// The exceptions that the stack's present objects need beyond its policy, as in ``PolicyView/Allowed``.
+    public var Lacks: [String: [String]] = [:]
+    /// The settings that stay refused with those exceptions.
+    public var Refusals: [PolicyFinding] = []
+    /// The services whose tasks deployers can enter only once they are replaced, with those exceptions.
+    public var Closed: [String] = []
+    /// The services whose socket will only view once they are confined.
+    public var LosesSocket: [String] = []
+
+    public init() {}
+}
+
 /// The body of `POST /stacks/{name}/policy`. Options without a value have the value `""`.
 public struct PolicyChange: Codable, Hashable, Sendable {
     public var Add: [String: [String]]?

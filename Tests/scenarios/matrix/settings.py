@@ -372,6 +372,7 @@ WITHOUT_ROW = {
     "swarm.http-option": "they show only in HTTP answers: test_route_options.py",
     "swarm.apparmor.required": "it only keeps a task from starting: test_containment.py",
     "swarm.optional-egress": "it shows only on a kernel that cannot filter: test_modest_machines.py",
+    "swarm.copied-files": "only templates of applications get it: test_apps.py",
     "swarm.protection": "settings of the cluster: test_enforcement.py, Tests/machines/apparmor",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
     "swarm.git.builder swarm.http.entry": "labels of nodes",

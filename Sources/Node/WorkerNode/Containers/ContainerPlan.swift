@@ -57,7 +57,35 @@ public struct ContainerPlan: Sendable {
         let folders = try await volumes.mount(
             for: user.id, filling: layers, runningAs: processUser, isConfined: task.spec.isConfined)
         try await volumes.countAsWritten(at: task.protectedTargets, of: user.id)
-        return try configuration(volumes, folders)
+        var result: ContainerConfiguration = try configuration(volumes, folders)
+        result.files = try await copyIntoVolumes(result.files, folders)
+        return result
+    }
+
+    /// Copies the files that the label `swarm.copied-files` names into the writable volumes at their targets.
+    ///
+    /// - Returns: the other files, which are mounted.
+    private func copyIntoVolumes(_ files: [MemoryFile], _ folders: [String: String]) async throws -> [MemoryFile] {
+        let copied: [[Substring]] = (spec.labels[OwnLabel.copiedFiles.name] ?? "").split(separator: ":")
+            .map { String($0).pathNames }
+        var mounted: [MemoryFile] = []
+        for file in files {
+            let names: [Substring] = file.target.pathNames
+            let around: [ClusterModel.Mount] = spec.mounts.filter { names.starts(with: $0.target.pathNames) }
+            guard copied.contains(names),
+                let mount = around.max(by: { $0.target.pathNames.count < $1.target.pathNames.count }),
+                !mount.readOnly, let folder = folders[mount.target]
+            else {
+                mounted.append(file)
+                continue
+            }
+            let path: [Substring] = mount.subpath.pathNames + names.dropFirst(mount.target.pathNames.count)
+            let copy = CopiedFile(path: path.joined(separator: "/"), contents: file.contents, mode: file.mode | 0o200)
+            try await OwnThread.run("volumes") { [processUser, layers] in
+                try copy.place(in: folder, for: processUser, of: layers)
+            }
+        }
+        return mounted
     }
 
     func checkCommand() throws {
