@@ -53,7 +53,7 @@ public enum Remedy: String, CaseIterable, Sendable, CustomStringConvertible {
     case removeUserKey = "user update <name> --key-rm FINGERPRINT"
     case setUpSignOn = "dashboard oidc set --issuer URL --client-id NAME"
     case signOnAt = "dashboard oidc set --dashboard-url <address>"
-    case testSignOn = "dashboard oidc test"
+    case removeSignOn = "dashboard oidc rm"
     case unblockPerson = "dashboard oidc unblock <name>"
     case inviteToSignOn = "user invite <name> --oidc"
     case addContext = "context add NAME INVITATION"
