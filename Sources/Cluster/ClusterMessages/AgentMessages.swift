@@ -123,9 +123,7 @@ public indirect enum AgentMessage: ChoiceMessage {
     case registration(Registration)
     case heartbeat(AgentHeartbeat)
     case statuses([TaskReport])
-    /// Acknowledges assignments: the node's DNS names, virtual IPs and published ports reflect all messages up to
-    /// `sequence`.
-    case answer(sequence: UInt64)
+    case answer(AssignmentsAnswer)
     /// The machine is shutting down: the node is marked down at once, and its tasks stop.
     case farewell
 
@@ -134,7 +132,7 @@ public indirect enum AgentMessage: ChoiceMessage {
         case .registration(let registration): coder.write(1, registration)
         case .heartbeat(let heartbeat): coder.write(2, heartbeat)
         case .statuses(let reports): coder.write(3, ListMessage(reports))
-        case .answer(let sequence): coder.write(4, ValueMessage(sequence))
+        case .answer(let answer): coder.write(4, answer)
         case .farewell: coder.write(5, EmptyMessage())
         }
     }
@@ -146,9 +144,7 @@ public indirect enum AgentMessage: ChoiceMessage {
         case 3:
             let reports: ListMessage<TaskReport> = try coder.next("statuses")
             return .statuses(reports.elements)
-        case 4:
-            let sequence: ValueMessage<UInt64> = try coder.next("answer")
-            return .answer(sequence: sequence.value)
+        case 4: return .answer(try coder.next("answer"))
         case 5:
             let _: EmptyMessage = try coder.next("farewell")
             return .farewell

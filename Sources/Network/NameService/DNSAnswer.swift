@@ -1,3 +1,5 @@
+import Primitives
+
 /// An encoded DNS response. Only the message id and the rotation of its records are filled in when it is written.
 struct DNSAnswer: Sendable {
     /// The bytes from the flags to the end of the question.
@@ -10,6 +12,8 @@ struct DNSAnswer: Sendable {
     /// The number of records that fit into a response.
     private let shown: Int
     private let tail: [UInt8]
+    /// The addresses in the cluster's networks that the response tells the client, by either family.
+    var addresses: [IPv4Address] = []
 
     /// A response with one record of `type` per element of `data`, all of the same length. Records beyond
     /// `maximumBytes` are omitted, and TC is set.

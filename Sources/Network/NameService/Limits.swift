@@ -2,6 +2,8 @@
 public enum NameLimits {
     /// The TTL of answers. It is short because tasks come and go.
     static let answerSeconds: UInt32 = 1
+    /// How long a client is assumed to use an address that it has looked up. Many keep one beyond its TTL.
+    static let lookupMemorySeconds: Int = 60
     /// Maximum UDP response for a client without EDNS (RFC 1035 section 2.3.4).
     static let plainDatagramBytes = 512
     /// Maximum UDP response, whatever size the client offers. It fits every network's MTU.

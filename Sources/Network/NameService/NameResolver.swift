@@ -70,6 +70,9 @@ public struct NameResolver: Sendable {
     /// When `onTick` has to be called next; nil if no query is pending.
     public var nextDeadline: Instant? { pending.values.map(\.deadline).min() }
 
+    /// The addresses that the container has lately looked up, and may still connect to, in no order.
+    public mutating func recentAddresses(now: Instant) -> [IPv4Address] { ready.recentAddresses(now: now) }
+
     // MARK: Events
 
     /// Allocation-free fast path of ``onQuery`` for a datagram that repeats an earlier query. Returns the response's
@@ -77,15 +80,15 @@ public struct NameResolver: Sendable {
     ///
     /// - Parameter answer: must have room for ``NameLimits/greatestDatagramBytes``.
     public mutating func onRepeatedQuery(
-        _ message: UnsafeRawBufferPointer, into answer: UnsafeMutableRawBufferPointer
+        _ message: UnsafeRawBufferPointer, into answer: UnsafeMutableRawBufferPointer, now: Instant
     ) -> Int? {
-        ready.write(message, into: answer)
+        ready.write(message, into: answer, now: now)
     }
 
     public mutating func onQuery(
         _ message: [UInt8], from client: NameClient, now: Instant, using random: inout some RandomNumberGenerator
     ) -> [NameDirective] {
-        if !client.isStream, let answer = ready.answer(to: message) { return [.answer(answer, to: client)] }
+        if !client.isStream, let answer = ready.answer(to: message, now: now) { return [.answer(answer, to: client)] }
         do throws(DNSQuery.Refusal) {
             let query = try DNSQuery(message)
             guard let answer = localAnswer(query, isStream: client.isStream) else {
@@ -95,7 +98,9 @@ public struct NameResolver: Sendable {
             // the same task.
             let first = answer.count > 1 ? Int.random(in: 0..<answer.count, using: &random) : 0
             if query.isUsual, !client.isStream {
-                ready.keep(answer, to: message, first: first + 1 < answer.count ? first + 1 : 0)
+                ready.keep(answer, to: message, first: first + 1 < answer.count ? first + 1 : 0, now: now)
+            } else {
+                ready.note(answer, givenAt: now)
             }
             return [.answer(answer.bytes(number: query.id, first: first), to: client)]
         } catch {
@@ -186,15 +191,18 @@ public struct NameResolver: Sendable {
         // nginx takes two addresses for two servers, and shuns both for 10 s after a request during a restart. The
         // address is always the same, because clients such as Redis Sentinel identify a replica by it.
         let addresses = table.leadToOneReplica(all) ? [all[0]] : all
+        var answer: DNSAnswer
         switch query.type {
         case DNSCode.a, DNSCode.any:
-            return DNSAnswer(query, data: addresses.map(\.bytes), maximumBytes: maximum)
+            answer = DNSAnswer(query, data: addresses.map(\.bytes), maximumBytes: maximum)
         case DNSCode.ipv6:
             let data = table.ipv6(of: addresses).map(\.bytes)
-            return DNSAnswer(query, type: DNSCode.ipv6, data: data, maximumBytes: maximum)
+            answer = DNSAnswer(query, type: DNSCode.ipv6, data: data, maximumBytes: maximum)
         // No data, but the name exists: NODATA, not NXDOMAIN (RFC 2308 section 2.2).
         default: return DNSAnswer(query, maximumBytes: maximum)
         }
+        answer.addresses = addresses
+        return answer
     }
 
     /// The addresses of a name, with the table of their network. Nil if no network has the name.
@@ -237,10 +245,10 @@ public struct NameResolver: Sendable {
         let isInternal = !tables.isEmpty && tables.allSatisfy(\.isInternal)
         let reachable = isInternal ? upstreams.filter { isNeighbour($0, in: tables) } : upstreams
         guard !reachable.isEmpty else {
-            return [outcome(nil, of: query, client, code: DNSCode.nameError)]
+            return [outcome(nil, of: query, client, code: DNSCode.nameError, now: now)]
         }
         if !client.isStream, let answer = late.answer(to: message.dropFirst(2), now: now), !isInDoubt(answer, query) {
-            return [outcome(answer.numbered(query.id), of: query, client)]
+            return [outcome(answer.numbered(query.id), of: query, client, now: now)]
         }
         guard pending.count < NameLimits.pendingPerContainer else { return [refusal(of: query, client)] }
         silent = silent.filter { $0.value > now && upstreams.contains($0.key) }
@@ -327,7 +335,7 @@ public struct NameResolver: Sendable {
             return closing + askNext(key, now: now, using: &random)
         }
         let code = waiting.code ?? DNSCode.serverFailure
-        return closing + [outcome(reply, of: waiting.query, waiting.client, code: code)]
+        return closing + [outcome(reply, of: waiting.query, waiting.client, code: code, now: now)]
     }
 
     /// Whether the reply leaves open who has a name of Compose. Some routers send no records for any unknown single
@@ -348,13 +356,14 @@ public struct NameResolver: Sendable {
 
     /// Ends a forwarded query. Compose's name of a container counts only if no upstream knows it, because a machine of
     /// the LAN may have such a name too.
-    private func outcome(
-        _ reply: [UInt8]?, of query: DNSQuery, _ client: NameClient, code: UInt8 = DNSCode.serverFailure
+    private mutating func outcome(
+        _ reply: [UInt8]?, of query: DNSQuery, _ client: NameClient, code: UInt8 = DNSCode.serverFailure, now: Instant
     ) -> NameDirective {
         if let reply, reply[3] & 0x0f == DNSCode.noError { return .answer(reply, to: client) }
         if let (addresses, table) = composeAddresses(for: query) {
             let maximum = client.isStream ? NameLimits.greatestMessageBytes : query.datagramBytes
             let own = answer(query, with: addresses, of: table, maximumBytes: maximum)
+            ready.note(own, givenAt: now)
             return .answer(own.bytes(number: query.id), to: client)
         }
         return reply.map { .answer($0, to: client) } ?? refusal(of: query, client, code: code)

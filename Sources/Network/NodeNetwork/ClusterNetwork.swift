@@ -57,6 +57,9 @@ public struct ClusterNetwork: Sendable {
     /// Applies the managers' view of this node's networks, and returns once the kernel and the front door match it.
     public func update(_ view: NetworkView) async throws { try await machine.update(view) }
 
+    /// ``AssignmentsAnswer/droppedTasks`` by the applied view; empty if the resolver does not tell in time.
+    public func droppedTasks() async -> [TaskID] { await machine.droppedTasks() }
+
     /// Sets up a container's interfaces, DNS names and published ports before its program starts.
     ///
     /// `containerPID` is a process in the container's network namespace. Waits a few seconds for the managers' view of

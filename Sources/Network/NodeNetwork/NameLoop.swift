@@ -20,10 +20,12 @@ struct NameLoop: ThreadLoop {
         var connections = 0
 
         /// Answers the datagrams that have a cached response, and returns the indexes of the others.
-        mutating func answerRepeated(_ count: Int, of batch: DatagramBatch, _ figures: NameFigures) -> [Int] {
+        mutating func answerRepeated(_ count: Int, of batch: DatagramBatch, _ figures: NameFigures, now: Instant)
+            -> [Int]
+        {
             var others: [Int] = []
             for index in 0..<count {
-                if let length = resolver.onRepeatedQuery(batch[index], into: batch.room) {
+                if let length = resolver.onRepeatedQuery(batch[index], into: batch.room, now: now) {
                     figures.queries.add()
                     figures.noteAnswer(batch.room)
                     batch.answer(index, byteCount: length)
@@ -117,6 +119,13 @@ struct NameLoop: ThreadLoop {
                 onRefusal(DutyName.container(container.task), error)
             }
         case .forget(let task): forget(task, events)
+        case .listRecentAddresses(let deliver):
+            let now: Instant = Clock.now
+            var addresses: Set<IPv4Address> = []
+            for task in Array(containers.keys) {
+                addresses.formUnion(containers[task]?.resolver.recentAddresses(now: now) ?? [])
+            }
+            deliver(addresses)
         case .move(let task, let networks, let links):
             containers[task]?.container.networks = networks
             containers[task]?.resolver.links = links
@@ -226,7 +235,7 @@ struct NameLoop: ThreadLoop {
             guard let socket = containers[task]?.container.udp else { return }
             let count = batch.receive(from: socket.descriptor)
             if count == 0 { return }
-            let others = containers[task]?.answerRepeated(count, of: batch, figures) ?? []
+            let others = containers[task]?.answerRepeated(count, of: batch, figures, now: now) ?? []
             batch.send(on: socket.descriptor)
             for index in others {
                 let (address, port) = batch.sender(of: index)

@@ -1,6 +1,8 @@
 import ClusterModel
 import LinuxSystem
 import NameService
+import Primitives
+import Synchronization
 
 /// The resolver for all containers of the node: one thread, and a UDP and a TCP socket in each container's namespace.
 final class NameServer: Sendable {
@@ -31,12 +33,14 @@ final class NameServer: Sendable {
         case unreadyPeers(UnreadyPeers)
         case localTables([NetworkID: NameTable])
         case upstreams([String])
+        case listRecentAddresses(@Sendable (Set<IPv4Address>) -> Void)
     }
 
     private let thread: LoopThread<NameLoop>
     private let patience: Duration
     private let onRefusal: DutyRefusal
     let figures = NameFigures()
+    private let listed = Mutex<Set<IPv4Address>>([])
 
     /// - Parameters:
     ///   - patience: how long a TCP client may go without sending a query or reading a response.
@@ -60,6 +64,13 @@ final class NameServer: Sendable {
 
     /// Returns when all commands posted so far are processed.
     func settle() throws(Errno) { try thread.settle() }
+
+    /// The addresses that containers have lately looked up, by the time that all commands posted so far are processed.
+    func recentAddresses() throws(Errno) -> Set<IPv4Address> {
+        post(.listRecentAddresses { [self] addresses in listed.withLock { $0 = addresses } })
+        try settle()
+        return listed.withLock { exchange(&$0, with: []) }
+    }
 
     func stop() { thread.stop() }
 }

@@ -240,6 +240,11 @@ public actor NodeNetwork {
     /// The data path's counters; zeros if there is none.
     public func counters() async throws -> NetworkCounters { try await started().process.counters() }
 
+    func droppedTasks() async -> [TaskID] {
+        let limit: Duration = .milliseconds(ProcessLimits.droppedTasksMilliseconds)
+        return (try? await started().process.counters(within: limit).droppedTasks) ?? []
+    }
+
     /// - Parameter isUrgent: whether to look for a change of the firewall first. Otherwise one shows after about 2 s.
     public func unguardedPorts(isUrgent: Bool = false) async -> [UnguardedPorts] {
         guard let threads else { return [] }

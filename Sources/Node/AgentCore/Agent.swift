@@ -21,8 +21,10 @@ public struct Agent: Sendable {
         case ask(TaskID, Readiness)
         /// After the delay, find the ports at which clients reach the task → ``onPorts``.
         case scanPorts(TaskID, after: Duration)
-        /// Find out whether anything in the draining task's network namespace listens → ``onNoListener``, if not.
+        /// Find out whether anything in the draining task's network namespace listens → ``onNoClients``, if not.
         case findListener(TaskID)
+        /// While the task drains, wait until it has no connection at these or its open ports → ``onNoClients``.
+        case awaitClients(TaskID, ports: Set<UInt16>)
         /// Enable or disable forwarding from this node's ports to the task.
         case admit(TaskID, Bool)
         /// Signal, wait for the grace period, kill → ``onExited``.
@@ -215,7 +217,8 @@ public struct Agent: Sendable {
             let gone = heldKeys.filter { !($0.viewPart.map(kept.contains) ?? false) && !keys.contains($0) }.sorted()
             return take(items, removals: gone, now: now, wallClock: wallClock)
         case .incremental:
-            return take(message.updates, removals: message.removals, now: now, wallClock: wallClock)
+            let directives = take(message.updates, removals: message.removals, now: now, wallClock: wallClock)
+            return directives + message.droppedTasks.compactMap(watchOfClients)
         }
     }
 
@@ -606,8 +609,17 @@ extension Agent {
             + (isServer ? [] : [.findListener(id)])
     }
 
-    /// Ends the draining of a task that cannot have clients, because nothing listens in its network namespace.
-    public mutating func onNoListener(_ id: TaskID) -> [Directive] {
+    /// A task that every node has dropped gets no new clients, so it drains only for those that it has.
+    private func watchOfClients(of id: TaskID) -> Directive? {
+        guard let record = records[id], record.phase.isWithdrawn else { return nil }
+        let container: ContainerStatus? = record.status.container
+        return .awaitClients(id, ports: record.task.entryPorts(in: container).union(container?.listeningPorts ?? []))
+    }
+
+    public func isDraining(_ id: TaskID) -> Bool { records[id]?.phase.isWithdrawn == true }
+
+    /// Ends the draining of a task that has no client, and cannot get one.
+    public mutating func onNoClients(_ id: TaskID) -> [Directive] {
         guard let record = records[id], record.phase.isWithdrawn else { return [] }
         return move(id, to: .stopping, record.status) + [stopDirective(record)]
     }

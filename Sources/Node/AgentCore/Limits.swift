@@ -1,7 +1,7 @@
 public import Primitives
 
 public enum AgentLimits {
-    /// How long a reachable task keeps running after its removal from DNS and load balancing, in seconds.
+    /// How long a reachable task keeps running at most after its removal from DNS and load balancing, in seconds.
     public static let drainSeconds = 2
     /// How long tasks run on at a shutdown for those that depend on them.
     static let stopOrderTimeout = Duration.seconds(120)

@@ -25,6 +25,9 @@ public struct NetworkUpdates: Sendable {
 
     public var isUnderWay: Bool { underWay != nil }
 
+    /// Whether the applied view has a task that stops.
+    public var hasStoppingTask: Bool { applied?.endpoints.contains(where: \.isStopping) == true }
+
     /// Stands for the managers' present view in ``hasPassed(_:)``. The update in progress may have an older view, so
     /// the one after it counts.
     public var mark: Int { endedCount + 2 }

@@ -244,7 +244,19 @@ extension Container {
     /// - Throws: ``Failure`` or `Errno` if the container has exited, or its sockets cannot be read.
     public func hasListener() async throws -> Bool {
         let (open, local) = try await listeningPorts(at: [])
-        guard open.isEmpty, local.isEmpty else { return true }
+        return try !open.isEmpty || !local.isEmpty || takesDatagrams()
+    }
+
+    /// Whether the container has a TCP connection at one of these or its open ports, or listens by UDP, whose clients
+    /// cannot be seen.
+    ///
+    /// - Throws: as ``hasListener()``.
+    public func mayHaveClient(at ports: Set<UInt16>) throws -> Bool {
+        let sockets: [SocketTable.Entry] = try sockets()
+        return try sockets.isEmpty || SocketTable.hasClient(among: sockets, at: ports) || takesDatagrams()
+    }
+
+    private func takesDatagrams() throws -> Bool {
         let folder = "/proc/\(process.pid)/net"
         // Without IPv6, `udp6` is missing.
         let tables = [try File.readText("\(folder)/udp"), (try? File.readText("\(folder)/udp6")) ?? ""]

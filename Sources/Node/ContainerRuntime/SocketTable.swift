@@ -35,10 +35,17 @@ public enum SocketTable {
         }
     }
 
+    private static let timeWait: UInt8 = 6
     private static let closed: UInt8 = 7
     private static let listening: UInt8 = 10
     /// ESTABLISHED, SYN_RECV, and FIN_WAIT1, in which the peer has not yet acknowledged the end of the data.
     private static let open: [UInt8] = [1, 3, 4]
+
+    /// Whether one of the TCP sockets is an unfinished connection to a listener among them, or to one of the ports.
+    static func hasClient(among sockets: [Entry], at ports: Set<UInt16>) -> Bool {
+        let served: Set<UInt16> = ports.union(sockets.filter(\.isListening).map(\.port))
+        return sockets.contains { served.contains($0.port) && ![timeWait, closed, listening].contains($0.state) }
+    }
 
     /// Each line has its number, the local and remote `ADDRESS:PORT`, the state, and further fields.
     public static func entries(in table: String) -> [Entry] {

@@ -235,7 +235,7 @@ extension AgentMessage {
         case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
         case .conditions(let conditions): self = .heartbeat(AgentHeartbeat(conditions: conditions))
         case .traffic(let traffic): self = .heartbeat(AgentHeartbeat(traffic: traffic))
-        case .answer(let sequence): self = .answer(sequence: sequence)
+        case .answer(let answer): self = .answer(answer)
         case .routes(let routes):
             var heartbeat = AgentHeartbeat()
             heartbeat.routes = routes

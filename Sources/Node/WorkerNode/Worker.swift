@@ -82,8 +82,7 @@ public actor Worker {
         case routes(NodeRoutes)
         case reachAnswer(UInt64)
         case paths(PathInquiry)
-        /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
-        case answer(UInt64)
+        case answer(AssignmentsAnswer)
         case handoverRequest
         /// The machine is shutting down.
         case farewell
@@ -387,15 +386,22 @@ public actor Worker {
     private func answer(_ sequence: UInt64?, in session: Int) {
         guard let sequence, session == sessionCount else { return }
         if unanswered == sequence { unanswered = nil }
-        guard runtime.isDoorBehind else { return report(.answer(sequence)) }
+        let isAnyStopping: Bool = networkUpdates.hasStoppingTask
+        guard runtime.isDoorBehind || isAnyStopping else {
+            return report(.answer(AssignmentsAnswer(sequence: sequence)))
+        }
         // The answer lets withdrawn tasks stop, so it waits for the proxy. Later views are applied meanwhile.
         Task {
             await runtime.awaitDoor()
-            if session == sessionCount, !isStopped { report(.answer(sequence)) }
+            let dropped: [TaskID] = isAnyStopping ? await runtime.droppedTasks() : []
+            guard session == sessionCount, !isStopped else { return }
+            report(.answer(AssignmentsAnswer(sequence: sequence, droppedTasks: dropped)))
         }
     }
 
     // MARK: Directives
+
+    private func isDraining(_ id: TaskID) -> Bool { agent.isDraining(id) }
 
     /// Passes an event to the agent and performs the resulting directives.
     private func act(_ event: @Sendable (inout Agent, Instant, Timestamp) -> [Agent.Directive]) {
@@ -475,7 +481,17 @@ public actor Worker {
         case .findListener(let id):
             run { [runtime] in
                 if await runtime.mayListen(id) { return }
-                await self.act { agent, _, _ in agent.onNoListener(id) }
+                await self.act { agent, _, _ in agent.onNoClients(id) }
+            }
+        case .awaitClients(let id, let ports):
+            run { [runtime] in
+                var backoff: Backoff = WorkerLimits.requestPolls
+                while runtime.mayHaveClient(id, at: ports) {
+                    guard (try? await Clock.sleep(for: backoff.next())) != nil, await self.isDraining(id) else {
+                        return
+                    }
+                }
+                await self.act { agent, _, _ in agent.onNoClients(id) }
             }
         case .admit(let id, let isReady):
             admission = Task { [runtime, admission] in

@@ -168,7 +168,7 @@ final class SimulatedNode: Sendable {
             }
             let directives = state.agent.onAssignments(message, now: Clock.now, wallClock: Clock.wallTime)
             if message.wantsAnswer {
-                state.outgoing?.yield(.answer(sequence: message.sequence))
+                state.outgoing?.yield(.answer(AssignmentsAnswer(sequence: message.sequence)))
             }
             return directives
         }
@@ -241,7 +241,7 @@ final class SimulatedNode: Sendable {
                 case .stop(let id, _, _): state.events.append(.exited(id, 143))
                 case .remove(let id): state.events.append(.removed(id))
                 case .report(let id, let status): state.statuses.add(status, of: id, isOfJob: false, now: now)
-                case .cancelPreparation, .searchServers, .findListener, .save, .admit: break
+                case .cancelPreparation, .searchServers, .findListener, .awaitClients, .save, .admit: break
                 }
             }
             state.sendStatuses(now: now)

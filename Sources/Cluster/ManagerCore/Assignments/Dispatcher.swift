@@ -308,9 +308,11 @@ public struct Dispatcher: Sendable {
     }
 
     /// Records that the node now routes clients according to all messages up to `sequence`.
-    public mutating func onAnswer(_ id: SessionID, sequence: UInt64) {
+    ///
+    /// - Parameter dropped: ``AssignmentsAnswer/droppedTasks``.
+    public mutating func onAnswer(_ id: SessionID, sequence: UInt64, dropped: [TaskID] = []) {
         guard let node = sessions[id]?.node else { return }
-        withdrawals.onAnswer(node, sequence: sequence)
+        withdrawals.onAnswer(node, sequence: sequence, dropped: dropped)
         if let awaited = sessions[id]?.viewSequence, sequence >= awaited {
             sessions[id]?.viewSequence = nil
             acknowledgedViews[node] = sessions[id]?.viewRequest
@@ -566,9 +568,11 @@ extension Dispatcher {
         allDirty = false
         changedTasks = [:]
         changedNetworks = []
-        for (node, tasks) in withdrawals.release().sorted(by: { $0.key < $1.key }) where !stale.contains(node) {
+        for (node, release) in withdrawals.release().sorted(by: { $0.key < $1.key }) where !stale.contains(node) {
             guard let id = sessionOfNode[node] else { continue }
-            directives += sendChanges(id, addOwn(tasks, [], to: id, node, tables), SharedView.Delta(), managers, tables)
+            var own = addOwn(release.tasks, [], to: id, node, tables)
+            own.dropped = release.dropped.sorted()
+            directives += sendChanges(id, own, SharedView.Delta(), managers, tables)
         }
         invariant(!hasNotedChanges, "what was sent is to be sent again, and again")
         changedTasks = later
@@ -602,6 +606,8 @@ extension Dispatcher {
     private struct OwnStep {
         var updates: [MeasuredItem] = []
         var removals: [AssignmentKey] = []
+        /// ``AssignmentMessage/droppedTasks``.
+        var dropped: [TaskID] = []
         let networks: Set<NetworkID>
 
         init(from networks: Set<NetworkID>) { self.networks = networks }
@@ -700,7 +706,7 @@ extension Dispatcher {
         }
         let directives = messages(
             .incremental, tables.withPlaces(updates), removals, removed: delta.removedNodes, left: left,
-            isAsked: isAsked, &session, id)
+            dropped: own.dropped, isAsked: isAsked, &session, id)
         sessions[id] = session
         return directives
     }
@@ -711,7 +717,8 @@ extension Dispatcher {
     ///   - isAsked: whether the agent must acknowledge the last message once its node routes clients accordingly.
     private mutating func messages(
         _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
-        kept: [ViewDigest] = [], left: Set<NetworkID> = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
+        kept: [ViewDigest] = [], left: Set<NetworkID> = [], dropped: [TaskID] = [], isAsked: Bool,
+        _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
         var changesDoor = false
         if door?.entries.contains(session.node) == true {
@@ -730,6 +737,7 @@ extension Dispatcher {
                 heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
                 wantsAnswer: (isAsked || changesDoor || isViewRequested) && isLast, kept: isLast ? kept : [])
             message.protections = session.protections
+            if isLast { message.droppedTasks = dropped }
             if exchange(&session.routes, with: sharedRoutes) != sharedRoutes { message.routes = sharedRoutes }
             return Directive.send(id, message)
         }

@@ -10,8 +10,18 @@ import Primitives
 /// that is stopping hundreds of tasks takes seconds to update them. The leader stops waiting for a node once it is
 /// marked down, or after ``AssignmentLimits/answerSeconds``.
 ///
+/// A task then drains on its node. It may do so only until its last connection has closed, if each of those nodes has
+/// listed it among its ``AssignmentsAnswer/droppedTasks``.
+///
 /// None of this is persisted: a new leader waits until each node has connected and applied its tables.
 struct Withdrawals: Sendable {
+    /// The tasks of one node that may stop now.
+    struct Release: Sendable {
+        var tasks: Set<TaskID> = []
+        /// Those of ``tasks`` that every node has dropped.
+        var dropped: Set<TaskID> = []
+    }
+
     private struct Withdrawal: Sendable {
         var node: NodeID
         var service: ServiceID
@@ -32,10 +42,18 @@ struct Withdrawals: Sendable {
 
         /// The oldest round that the node may have missed.
         var round: UInt64 { unanswered.first?.round ?? 0 }
+
+        /// Whether the node may not have heard of the withdrawal.
+        func isBehind(_ withdrawal: Withdrawal) -> Bool {
+            guard let told = withdrawal.round, round <= told else { return false }
+            return networks?.isDisjoint(with: withdrawal.networks) != true
+        }
     }
 
     private var tasks: [TaskID: Withdrawal] = [:]
     private var untold: Set<TaskID> = []
+    /// The held tasks that each node has dropped which has acknowledged their withdrawal so far.
+    private var dropped: Set<TaskID> = []
     /// The log index up to which changes of tasks have been noted; nil before the first.
     private var notedIndex: UInt64?
     private var laggards: [NodeID: Laggard] = [:]
@@ -43,7 +61,7 @@ struct Withdrawals: Sendable {
     /// The networks of the tasks withdrawn in the current round.
     private var networks: Set<NetworkID> = []
     /// Tasks that need not be held back any more, by node.
-    private var relieved: [NodeID: Set<TaskID>] = [:]
+    private var relieved: [NodeID: Release] = [:]
     /// A task may have become free to stop.
     private var hasNews = false
 
@@ -66,7 +84,12 @@ struct Withdrawals: Sendable {
             if tables.isMissed(after) {
                 // Hold a task only when its desired state changes: one that starts serving later has already been told
                 // to stop.
-                if before.desiredState <= .running { hold(after) }
+                if before.desiredState <= .running {
+                    hold(after)
+                    if dropped.count < AssignmentsAnswer.droppedTaskCount, tables.mayEndDrainEarly(after) {
+                        dropped.insert(after.id)
+                    }
+                }
             } else if tasks[after.id] != nil {
                 letGo(after.id)
             }
@@ -94,10 +117,12 @@ struct Withdrawals: Sendable {
         hasNews = true
     }
 
-    private mutating func letGo(_ id: TaskID) {
+    private mutating func letGo(_ id: TaskID, isAcknowledged: Bool = false) {
+        let wasDropped: Bool = dropped.remove(id) != nil
         guard let task = tasks.removeValue(forKey: id) else { return }
         untold.remove(id)
-        relieved[task.node, default: []].insert(id)
+        relieved[task.node, default: Release()].tasks.insert(id)
+        if wasDropped, isAcknowledged { relieved[task.node]?.dropped.insert(id) }
     }
 
     // MARK: Nodes
@@ -132,13 +157,23 @@ struct Withdrawals: Sendable {
         laggards[node] = laggard
     }
 
-    mutating func onAnswer(_ node: NodeID, sequence: UInt64) {
+    mutating func onAnswer(_ node: NodeID, sequence: UInt64, dropped listed: [TaskID]) {
         guard var laggard = laggards[node] else { return }
         let left = laggard.unanswered.filter { $0.sequence > sequence }
         if left.count == laggard.unanswered.count { return }
+        let awaited: Set<TaskID> = droppedTasks(awaiting: node)
         (laggard.unanswered, laggard.since, laggard.isGivenUp) = (left, nil, false)
         laggards[node] = left.isEmpty ? nil : laggard
+        if !isMutant("DROP_TAKEN_FOR_GRANTED") {
+            dropped.subtract(awaited.subtracting(droppedTasks(awaiting: node)).subtracting(listed))
+        }
         hasNews = true
+    }
+
+    /// The tasks of ``dropped`` whose withdrawal the node has yet to acknowledge.
+    private func droppedTasks(awaiting node: NodeID) -> Set<TaskID> {
+        guard let laggard = laggards[node] else { return [] }
+        return dropped.filter { tasks[$0].map(laggard.isBehind) == true }
     }
 
     /// Records that the node has no session, so its tables stay as they are.
@@ -153,6 +188,7 @@ struct Withdrawals: Sendable {
 
     /// Stops waiting for a node that is down.
     mutating func forget(_ node: NodeID) {
+        dropped.subtract(droppedTasks(awaiting: node))
         if laggards.removeValue(forKey: node) != nil { hasNews = true }
     }
 
@@ -169,14 +205,15 @@ struct Withdrawals: Sendable {
     }
 
     /// Releases the tasks that may stop now, and returns them by node.
-    mutating func release() -> [NodeID: Set<TaskID>] {
+    mutating func release() -> [NodeID: Release] {
         networks = []
         if hasNews, !tasks.isEmpty {
             let slowest = SlowestNodes(laggards.values.filter { !$0.isGivenUp }.map { ($0.round, $0.networks) })
+            let givenUp = SlowestNodes(laggards.values.filter(\.isGivenUp).map { ($0.round, $0.networks) })
             for (id, task) in tasks {
                 guard let round = task.round else { continue }
                 if !isMutant("STOPPED_UNHEARD"), slowest.isBehind(round, in: task.networks) { continue }
-                letGo(id)
+                letGo(id, isAcknowledged: !givenUp.isBehind(round, in: task.networks))
             }
         }
         hasNews = false
@@ -212,5 +249,13 @@ extension ClusterTables {
     fileprivate func isMissed(_ task: ClusterTask) -> Bool {
         task.desiredState > .running && task.status.isServing && !task.networks.isEmpty
             && hasSuccessors(task.serviceID) && (!task.spec.httpPorts.isEmpty || !isLastServing(task))
+    }
+
+    /// Whether the task's clients come through virtual IPs, ingress ports or routes, and so stay away once their nodes have
+    /// dropped it. Those of `dnsrr` and of host ports, and the members of a quorum, know the task itself.
+    fileprivate func mayEndDrainEarly(_ task: ClusterTask) -> Bool {
+        guard let spec = services[task.serviceID]?.spec, spec.memberGroup == nil else { return false }
+        return (spec.endpointMode == .vip || spec.hasStableNames)
+            && task.ports.allSatisfy { $0.mode == .ingress && $0.protocol == .tcp }
     }
 }

@@ -301,9 +301,9 @@ public struct LeaderDuties: Sendable {
         if let node = dispatcher.node(of: id) { reachAnswers[node] = max(number, reachAnswers[node] ?? 0) }
     }
 
-    /// Records that the node now routes clients according to all messages up to `sequence`.
-    public mutating func onAnswer(_ id: SessionID, sequence: UInt64) -> [Directive] {
-        dispatcher.onAnswer(id, sequence: sequence)
+    /// Records that the node now routes clients according to all messages up to the answer's.
+    public mutating func onAnswer(_ id: SessionID, _ answer: AssignmentsAnswer) -> [Directive] {
+        dispatcher.onAnswer(id, sequence: answer.sequence, dropped: answer.droppedTasks)
         return flushLater()
     }
 

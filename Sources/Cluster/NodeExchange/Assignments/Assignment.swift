@@ -155,6 +155,8 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var routes: NodeRoutes?
     /// Whether the session arrives from another address than the node's own, so that calls may not reach the node.
     public var isBehindNAT = false
+    /// Stopping tasks of this node that every node has dropped. Their drains may end with their last connection.
+    public var droppedTasks: [TaskID] = []
 
     public init(
         kind: Kind, sequence: UInt64, isLast: Bool = true, updates: [AssignmentItem], removals: [AssignmentKey] = [],
@@ -214,6 +216,7 @@ extension AssignmentMessage: StructMessage {
         try coder.field(15, "protections", &protections)
         try coder.field(20, "routes", &routes)
         try coder.field(30, "is_behind_nat", &isBehindNAT)
+        try coder.ids(31, "dropped_tasks", &droppedTasks)
     }
 }
 

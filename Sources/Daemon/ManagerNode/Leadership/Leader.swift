@@ -231,7 +231,7 @@ actor Leader {
     }
 
     /// Records that the node now routes clients according to all messages up to `sequence`.
-    func answer(_ id: SessionID, sequence: UInt64) { perform(duties.onAnswer(id, sequence: sequence)) }
+    func answer(_ id: SessionID, _ answer: AssignmentsAnswer) { perform(duties.onAnswer(id, answer)) }
 
     func statuses(_ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)]) {
         // Do not copy the tables: statuses arrive constantly, and a copy would force copy-on-write on the next change.

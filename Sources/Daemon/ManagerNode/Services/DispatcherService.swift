@@ -149,7 +149,7 @@ private final class AgentSession: Sendable {
             // alive.
             toAgent.yield(.heartbeatAnswer)
         case .statuses(let reports): await leader.statuses(id, reports.map { (task: $0.task, status: $0.status) })
-        case .answer(let sequence): await leader.answer(id, sequence: sequence)
+        case .answer(let answer): await leader.answer(id, answer)
         case .farewell: await leader.shutDown(id)
         case .registration:
             throw RPCError(code: .invalidArgument, message: "a second registration in one session")

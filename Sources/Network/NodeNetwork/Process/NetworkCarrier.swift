@@ -63,6 +63,7 @@ final class NetworkCarrier {
     /// The number of data path threads.
     private let threads: Int
     private let names: NameServer
+    private let startedAt: Instant = Clock.now
     private let relays: LoopThread<RelayLoop>
     private var member: Member?
     private var view: NetworkView?
@@ -158,11 +159,21 @@ final class NetworkCarrier {
             try relays.settle()
             if number == ProcessLimits.probeNumber { try probeThreads() }
             if number == ProcessLimits.pathTestNumber { member?.dataplane.testIdlePaths() }
+            var counters: NetworkCounters = counters
+            counters.droppedTasks = try droppedTasks()
             try channel.send(ProcessReply.counted(number, counters).bytes)
         case .handOver: if let socket = transferSocket(message) { handOver(to: socket) }
         case .inherit: if let socket = transferSocket(message) { inherit(from: socket) }
         case .list, .end: break
         }
+    }
+
+    private func droppedTasks() throws(Errno) -> [TaskID] {
+        // After a handover there is no member, and the resolver's thread has ended.
+        guard member != nil, Clock.now - startedAt >= .seconds(ProcessLimits.unknownLookupSeconds), let view,
+            view.endpoints.contains(where: \.isStopping)
+        else { return [] }
+        return AssignmentsAnswer.droppedTasks(among: view.endpoints, lookedUp: try names.recentAddresses())
     }
 
     /// Waits for the resolver and the data path, so that `swarmd` notices a hang of a single thread.

@@ -1,9 +1,12 @@
+import ClusterModel
 import OverlayProtocol
 
 /// The counters of the data path and the resolver since their process started, by metric name.
 public struct NetworkCounters: Hashable, Sendable {
     public var values: [String: UInt64] = [:]
     var paths: [PathReading] = []
+    /// ``AssignmentsAnswer/droppedTasks``.
+    var droppedTasks: [TaskID] = []
 
     public init() {}
 

@@ -185,13 +185,12 @@ final class NetworkProcess: Sendable {
 
     /// Returns the counters once the process has completed all earlier requests. They are empty if no process is
     /// connected or needed, and after ``close()``.
-    func counters() async throws -> NetworkCounters {
+    func counters(within limit: Duration = .seconds(ProcessLimits.answerSeconds)) async throws -> NetworkCounters {
         try await withCheckedThrowingContinuation { continuation in
             let isAsked = state.withLock { state in
                 guard state.isNeeded || state.isLinked, !state.isClosed else { return false }
                 state.lastQuestion &+= 1
-                state.questions[state.lastQuestion] = Question(
-                    continuation: continuation, deadline: Clock.now + .seconds(ProcessLimits.answerSeconds))
+                state.questions[state.lastQuestion] = Question(continuation: continuation, deadline: Clock.now + limit)
                 return true
             }
             if isAsked { wakeUp.signal() } else { continuation.resume(returning: NetworkCounters()) }

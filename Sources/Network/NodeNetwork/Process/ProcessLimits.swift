@@ -17,6 +17,10 @@ enum ProcessLimits {
     static let unreachableRepeatMilliseconds: Int32 = 1_000
     /// Timeout for the peer to read or reply.
     static let answerSeconds: Int64 = 5
+    /// How long the acknowledgement of a withdrawal waits for the list of dropped tasks, and then lists none.
+    static let droppedTasksMilliseconds: Int = 250
+    /// How long a new carrier lists no dropped task, because clients may use addresses from its predecessor.
+    static let unknownLookupSeconds: Int = 2
     /// The number of the count request that probes for a hang. The carrier answers it once each of its threads has
     /// responded. Releases up to 0.5.0 answer it like any other.
     static let probeNumber = UInt32.max

@@ -120,9 +120,10 @@ enum ProcessReply: Hashable, Sendable {
                 writer.writePrefixed(string: name)
                 writer.write(value)
             }
-            guard !counters.paths.isEmpty else { break }
+            guard !counters.paths.isEmpty || !counters.droppedTasks.isEmpty else { break }
             writer.write(UInt32(counters.paths.count))
             for path in counters.paths { path.write(to: &writer) }
+            for task in counters.droppedTasks { StoredView.write(task, to: &writer) }
         case .failed(let text):
             writer.write(Tag.failed.rawValue)
             writer.write(failure: text)
@@ -155,6 +156,7 @@ enum ProcessReply: Hashable, Sendable {
             }
             let paths = reader.isAtEnd ? 0 : try reader.readUInt32()
             for _ in 0..<paths { counters.paths.append(try PathReading(from: &reader)) }
+            while !reader.isAtEnd { counters.droppedTasks.append(try StoredView.identifier(&reader)) }
             self = .counted(number, counters)
         case .failed: self = .failed(try reader.readFailure())
         case .refused:

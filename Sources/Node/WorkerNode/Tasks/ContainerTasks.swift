@@ -137,6 +137,7 @@ public final class ContainerTasks: Sendable {
     var doorStatus: DoorStatus { network.doorStatus }
     var isDoorBehind: Bool { network.isDoorBehind }
     func awaitDoor() async { await network.awaitDoor() }
+    func droppedTasks() async -> [TaskID] { await network.droppedTasks() }
     var isMeasuringTraffic: Bool { network.isMeasuringTraffic }
     func measureTraffic(_ send: @Sendable (DoorTraffic) async -> Void) async { await network.measureTraffic(send) }
     public func describe() async throws -> NodeDescription { try await machine() }
@@ -697,6 +698,11 @@ extension ContainerTasks {
 
     /// False only if it is certain that the task listens at no TCP or UDP port.
     func mayListen(_ task: TaskID) async -> Bool { (try? await container(of: task)?.hasListener()) ?? true }
+
+    /// False only if it is certain that the task has no client at these or its open ports.
+    func mayHaveClient(_ task: TaskID, at ports: Set<UInt16>) -> Bool {
+        (try? container(of: task)?.mayHaveClient(at: ports)) ?? true
+    }
 
     /// Returns when the front door has no request under way at a task that the managers have withdrawn. Entry nodes
     /// close their idle connections to such a task, so each one that is left carries a request.

@@ -43,6 +43,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
         volumeFoundAgain, folderFoundAgain, writtenFolderKept, deafVersionStopped, stoppedFirstForRoom,
         sidecarStarted
+    case drainEndedEarly
     case backupAwaited, drillPassedOver, leaderDiedInRecovery
     case lateFailureTakenBack, probationOutlivedOutage, leaderDiedInProbation
     case jobTimedOut, relievedBeforeShutdown

@@ -90,6 +90,8 @@ public struct SimulationOptions: Sendable {
     public let hasFolders: Bool
     /// The percentage of endpoint withdrawals that a machine applies seconds late.
     public let lateWithdrawalPercent: Int
+    /// Whether nodes list the tasks that they have dropped. Otherwise each drain takes its full time, as with 0.9.0.
+    var listsDroppedTasks: Bool { seed % 24 == 17 }
     /// Moves, cancellations and other operator actions on volumes, per minute.
     public let volumeOperations: Int
     /// Losses of a worker that are long enough for a standby copy to take over, per minute.

@@ -81,14 +81,31 @@ struct WithdrawalChecker {
         of task: ClusterTask, on host: String, ledBy nodes: [(id: NodeID, hostname: String)], at now: Microseconds,
         _ coverage: CoverageCounter
     ) throws(Violation) {
-        func isLongAgo(_ time: Microseconds) -> Bool { time == 0 || time + WithdrawalChecker.memory < now }
-        guard let idle = lastIdle[task.serviceID], isLongAgo(idle) else { return }
+        guard let idle = lastIdle[task.serviceID], isLongAgo(idle, at: now) else { return }
         // The managers release the last serving task at once. Its node may learn that only after a successor has started.
         if last.contains(task.id) { return }
         coverage.note(.servingTaskStopped)
-        guard let node = nodes.first(where: { !lost.contains($0.id) && isLongAgo(lastLost[$0.id] ?? 0) }) else {
-            return
-        }
+        guard let node = nodes.first(where: { isAwaited($0.id, at: now) }) else { return }
         throw .safety("task \(task.id) is stopped on \(host), and \(node.hostname) still leads clients there")
+    }
+
+    /// Checks a task that may stop as soon as it has no connection.
+    ///
+    /// - Parameter nodes: the nodes whose clients know the task's own address, and that are in contact with a leader.
+    func checkEarlyEnd(
+        of task: ClusterTask, on host: String, lookedUpBy nodes: [(id: NodeID, hostname: String)], at now: Microseconds,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
+        coverage.note(.drainEndedEarly)
+        guard let node = nodes.first(where: { isAwaited($0.id, at: now) }) else { return }
+        throw .safety("task \(task.id) drains briefly on \(host), and a client on \(node.hostname) has its address")
+    }
+
+    private func isAwaited(_ node: NodeID, at now: Microseconds) -> Bool {
+        !lost.contains(node) && isLongAgo(lastLost[node] ?? 0, at: now)
+    }
+
+    private func isLongAgo(_ time: Microseconds, at now: Microseconds) -> Bool {
+        time == 0 || time + WithdrawalChecker.memory < now
     }
 }

@@ -171,8 +171,8 @@ final class SimulatedLeader {
         if !isOver { perform(duties.onLeave(node, tables, wallClock: wallClock)) }
     }
 
-    func answer(_ id: SessionID, sequence: UInt64) {
-        if !isOver { perform(duties.onAnswer(id, sequence: sequence)) }
+    func answer(_ id: SessionID, _ answer: AssignmentsAnswer) {
+        if !isOver { perform(duties.onAnswer(id, answer)) }
     }
 
     func statuses(_ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)]) {

@@ -51,6 +51,8 @@ final class SimulatedAgent {
     var tablesBusyUntil: Microseconds = 0
     /// Tasks that the machine routes clients to, whether or not its daemon is running.
     private(set) var led: Set<TaskID> = []
+    /// Tasks in the machine's networks whose own addresses its clients have looked up.
+    private var lookedUp: Set<TaskID> = []
     /// The addresses that the machine forwards to, whether or not its daemon is running.
     private(set) var view: AddressChecker.View = [:]
     /// When the leader last heard from the node. After a long silence it marks the node down and stops waiting for it.
@@ -236,10 +238,19 @@ final class SimulatedAgent {
             guard let daemon else { return }
             led = daemon.ledTasks
             view = daemon.addressView
-            if message.wantsAnswer {
-                session?.submit { duties, id in duties.answer(id, sequence: message.sequence) }
-            }
+            let answer = AssignmentsAnswer(sequence: message.sequence, droppedTasks: followLookups(in: daemon))
+            if message.wantsAnswer { session?.submit { duties, id in duties.answer(id, answer) } }
         }
+    }
+
+    /// Lets the machine's clients look up every fourth serving task, and returns the tasks that it has dropped.
+    private func followLookups(in daemon: Agent) -> [TaskID] {
+        guard world.options.listsDroppedTasks else { return [] }
+        let endpoints: [NetworkEndpoint] = daemon.endpoints.values.map(\.value)
+        lookedUp.formUnion(led.filter { ($0.value ^ id.value) % 4 == 0 })
+        lookedUp.formIntersection(endpoints.map(\.task))
+        let addresses: [IPv4Address] = endpoints.filter { lookedUp.contains($0.task) }.map(\.address)
+        return AssignmentsAnswer.droppedTasks(among: endpoints, lookedUp: Set(addresses))
     }
 
     /// Randomly delays the withdrawal of endpoints, as on a machine with hundreds of containers to stop. Managers must
@@ -368,7 +379,10 @@ extension SimulatedAgent {
             guard let container = records[id]?.task.spec.container, ListenerChecker.isDeaf(container),
                 !ListenerChecker.isOnLoopback(container)
             else { break }
-            later(5...50) { [self] in act { $0.onNoListener(id) } }
+            later(5...50) { [self] in act { $0.onNoClients(id) } }
+        case .awaitClients(let id, _):
+            requireDropped(id)
+            later(1...3_000) { [self] in act { $0.onNoClients(id) } }
         case .admit: break
         case .stop(let id, _, let grace):
             requireUnreached(id)
@@ -408,6 +422,17 @@ extension SimulatedAgent {
                 of: record.task, on: description.hostname,
                 ledBy: others.filter { $0.led.contains(id) }.map { ($0.id, $0.description.hostname) }, at: world.now,
                 world.coverage)
+        } catch { world.fail(error) }
+    }
+
+    /// Checks that no client can still connect to a task whose drain may end early.
+    private func requireDropped(_ id: TaskID) {
+        guard let task = records[id]?.task else { return }
+        let nodes = world.agents.filter { !$0.mayBeGivenUp && !$0.isEnding && $0.lookedUp.contains(id) }
+        do throws(Violation) {
+            try world.withdrawalChecker.checkEarlyEnd(
+                of: task, on: description.hostname, lookedUpBy: nodes.map { ($0.id, $0.description.hostname) },
+                at: world.now, world.coverage)
         } catch { world.fail(error) }
     }
 

@@ -62,6 +62,7 @@ import Testing
         Checked("AssignmentKey", AssignmentKey.self), Checked("NetworkEndpoint", NetworkEndpoint.self),
         Checked("ServiceEndpoint", ServiceEndpoint.self), Checked("OverlayPeer", OverlayPeer.self),
         Checked("AgentMessage", AgentMessage.self), Checked("Registration", Registration.self),
+        Checked("AssignmentsAnswer", AssignmentsAnswer.self),
         Checked("AgentHeartbeat", AgentHeartbeat.self), Checked("TaskUsage", TaskUsage.self),
         Checked("NodeCondition", NodeCondition.self),
         Checked("TaskReport", TaskReport.self), Checked("ManagerMessage", ManagerMessage.self),

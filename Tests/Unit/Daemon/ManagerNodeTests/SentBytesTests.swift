@@ -201,7 +201,7 @@ import Testing
         try request(
             NodeCalls.session, AgentMessage.statuses([TaskReport(task: task, status: status)]),
             "1a290a270a1000000000000000000000000000000001121308c0052a0e0a016318ffffffffffffffffff01")
-        try request(NodeCalls.session, AgentMessage.answer(sequence: 4), "22020804")
+        try request(NodeCalls.session, AgentMessage.answer(AssignmentsAnswer(sequence: 4)), "22020804")
         try request(NodeCalls.session, AgentMessage.farewell, "2a00")
         try answer(
             NodeCalls.session, IfKnown(ManagerMessage.assignments(assignments)),

@@ -26,10 +26,11 @@ import Testing
         return NameTable(entries, networkName: "shop", dualSubnet: subnet)
     }
 
-    private func repeated(_ message: [UInt8], _ resolver: inout NameResolver) -> [UInt8]? {
+    private func repeated(_ message: [UInt8], _ resolver: inout NameResolver, after delay: Duration = .zero) -> [UInt8]?
+    {
         var room = [UInt8](repeating: 0, count: NameLimits.greatestDatagramBytes)
         let count = message.withUnsafeBytes { query in
-            room.withUnsafeMutableBytes { resolver.onRepeatedQuery(query, into: $0) }
+            room.withUnsafeMutableBytes { resolver.onRepeatedQuery(query, into: $0, now: now + delay) }
         }
         return count.map { Array(room.prefix($0)) }
     }
@@ -43,6 +44,27 @@ import Testing
             return []
         }
         return bytes
+    }
+
+    @Test(arguments: [UInt16(1), 28]) func `An address is recent for a minute after its last answer`(type: UInt16)
+        throws
+    {
+        var random = SeededRandom(seed: 1)
+        var resolver = NameResolver(tables: [try Self.table(["db": 1, "web": 1])], upstreams: [])
+        let message: [UInt8] = Self.query("tasks.web", type: type)
+        _ = try answer(message, &resolver, &random)
+        #expect(resolver.recentAddresses(now: now + .seconds(59)) == [IPv4Address(10, 0, 1, 1)])
+        #expect(repeated(message, &resolver, after: .seconds(59)) != nil)
+        resolver.tables = [try Self.table(["db": 1])]
+        #expect(resolver.recentAddresses(now: now + .seconds(118)) == [IPv4Address(10, 0, 1, 1)])
+        #expect(resolver.recentAddresses(now: now + .seconds(119)).isEmpty)
+    }
+
+    @Test func `An address that was given by TCP is recent too`() throws {
+        var random = SeededRandom(seed: 1)
+        var resolver = NameResolver(tables: [try Self.table(["web": 1])], upstreams: [])
+        _ = resolver.onQuery(Self.query("tasks.web"), from: NameClient(.tcp(connection: 1)), now: now, using: &random)
+        #expect(resolver.recentAddresses(now: now) == [IPv4Address(10, 0, 0, 1)])
     }
 
     private static let options: [UInt8] = [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]

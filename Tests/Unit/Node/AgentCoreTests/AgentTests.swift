@@ -317,14 +317,30 @@ import Testing
         run(task)
         if kind != "worker" { _ = agent.onPorts(task.id, [80], now: start, wallClock: clock) }
         if kind != "published" { _ = agent.onPorts(task.id, [], now: start, wallClock: clock) }
-        let whileRunning = agent.onNoListener(task.id)
+        let whileRunning = agent.onNoClients(task.id)
         task.desiredState = .shutdown
         let withdrawn = assign([.task(task)])
         #expect(whileRunning.isEmpty && agent.nextWakeUp == start + .seconds(2))
         #expect(withdrawn.contains(.findListener(task.id)) == (kind == "worker"))
         guard kind == "worker" else { return }
-        let (first, second) = (agent.onNoListener(task.id), agent.onNoListener(task.id))
+        let (first, second) = (agent.onNoClients(task.id), agent.onNoClients(task.id))
         #expect(first.last == .stop(task.id, signal: "", grace: .seconds(10)) && second.isEmpty)
+    }
+
+    @Test mutating func aTaskThatAllNodesHaveDroppedDrainsUntilItsLastClientHasLeft() {
+        var task = task { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
+        run(task)
+        var message = AssignmentMessage(
+            kind: .incremental, sequence: sequence + 1, updates: [], managers: [], heartbeatPeriod: .seconds(5))
+        message.droppedTasks = [task.id]
+        let whileWanted = agent.onAssignments(message, now: start, wallClock: clock)
+        task.desiredState = .shutdown
+        message.updates = [.task(task)]
+        let withdrawn = agent.onAssignments(message, now: start, wallClock: clock)
+        #expect(whileWanted.isEmpty && withdrawn.last == .awaitClients(task.id, ports: [80]))
+        #expect(agent.isDraining(task.id) && agent.nextWakeUp == start + .seconds(2))
+        let stopped = agent.onNoClients(task.id)
+        #expect(stopped.last == .stop(task.id, signal: "", grace: .seconds(10)) && !agent.isDraining(task.id))
     }
 
     /// If the managers keep routing clients to the task, no other task is serving.

@@ -1,6 +1,7 @@
-import ContainerRuntime
 import Primitives
 import Testing
+
+@testable import ContainerRuntime
 
 @Suite struct ListenerTests {
     private let ipv4 = """
@@ -29,6 +30,14 @@ import Testing
         let reachable = listeners.filter { $0.accepts(at: [IPv4Address(10, 0, 0, 2)]) }
         #expect(listeners.count == 8)
         #expect(reachable.map(\.port) == [1, 3, 5, 6, 8])
+    }
+
+    /// Port 81 has only a finished connection. The others of the table stand for the container's own, outgoing ones.
+    @Test func aClientIsAnUnfinishedConnectionToAServedPort() {
+        #expect(!SocketTable.hasClient(among: entries, at: [81]))
+        #expect(SocketTable.hasClient(among: entries, at: [83]))
+        let halfClosed = SocketTable.entries(in: "heading\n0: 0200000A:0001 0300000A:C350 08 0:0")
+        #expect(SocketTable.hasClient(among: entries + halfClosed, at: []))
     }
 
     @Test func openConnectionsAreFoundByTheirPeer() {

@@ -26,16 +26,17 @@ import Testing
     }
 
     /// Creates `count` nodes, each with a serving task in the network. `served` is the first node's task.
-    private mutating func begin(nodes count: Int) throws {
+    private mutating func begin(nodes count: Int, mode: EndpointMode = .dnsrr, ports: [PortConfig] = []) throws {
         var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "web")))
         spec.mode = .replicated(UInt64(count))
+        spec.endpointMode = mode
         try apply([.create(.service(Service(id: service, spec: spec)))])
         for number in 1...count {
             let node = NodeID(value: UInt128(number))
             nodes.append(node)
             let task = ClusterTask(
                 id: TaskID(using: &random), serviceID: service, slot: UInt64(number), nodeID: node, name: "web",
-                serviceName: "web", serviceVersion: 1, spec: spec.task,
+                serviceName: "web", serviceVersion: 1, spec: spec.task, ports: ports,
                 networks: [NetworkAttachment(network: network, address: IPv4Address(10, 0, 0, UInt8(1 + number)))],
                 status: TaskStatus(state: .running, isServing: true))
             if number == 1 { served = task.id }
@@ -100,6 +101,33 @@ import Testing
         #expect(dispatcher.hasUnsentChanges)
         #expect(stops(dispatcher.flush(tables: tables)))
         #expect(!dispatcher.hasUnsentChanges)
+    }
+
+    @Test(arguments: ["dropped", "published", "looked up", "node lost", "dnsrr", "host port", "UDP"])
+    mutating func aDrainMayEndEarlyOnlyIfEveryNodeHasDroppedTheTask(kind: String) throws {
+        let ports: [String: [PortConfig]] = [
+            "published": [PortConfig(targetPort: 80, publishedPort: 80)],
+            "host port": [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)],
+            "UDP": [PortConfig(protocol: .udp, targetPort: 80, publishedPort: 80)],
+        ]
+        try begin(nodes: 3, mode: kind == "dnsrr" ? .dnsrr : .vip, ports: ports[kind] ?? [])
+        for number in nodes.indices { answerAll(register(number)) }
+        answerAll(dispatcher.flush(tables: tables))
+        try desire(.shutdown)
+        for case .send(let session, let message) in dispatcher.flush(tables: tables) {
+            let isThird: Bool = session == SessionID(value: 2)
+            if isThird, kind == "node lost" {
+                try apply([.delete(.node(nodes[2]), version: nil)])
+                continue
+            }
+            dispatcher.onAnswer(
+                session, sequence: message.sequence, dropped: isThird && kind == "looked up" ? [] : [served])
+        }
+        let released: [Dispatcher.Directive] = dispatcher.flush(tables: tables)
+        var dropped: [TaskID] = []
+        for case .send(_, let message) in released { dropped += message.droppedTasks }
+        #expect(stops(released))
+        #expect(dropped == (["dropped", "published"].contains(kind) ? [served] : []))
     }
 
     /// The leader reads the newest state, but gets its changes later.
