@@ -85,7 +85,9 @@ final class FlowSweeper: Sendable {
             var links = try NetlinkSocket()
             let local = Set(try links.addresses().map(\.address))
             var flows = try NetlinkSocket(.netfilter)
-            let stale = try flows.openFlows(of: transports) { now.isStale($0, local: local) }
+            let stale = try flows.openFlows(of: transports, areFew: FlowTracking.areFew) {
+                now.isStale($0, local: local)
+            }
             // Spare the flows of targets that were added in the meantime.
             let later = state.withLock { [$0.wanted, $0.announced] }.map(redirections)
             try flows.forget(stale.filter { entry in later.allSatisfy { $0.isStale(entry.flow, local: local) } })

@@ -30,7 +30,13 @@ enum FlowTracking {
     fileprivate static let liberalPath = folder + "tcp_be_liberal"
 
     /// Whether the calling thread's namespace is known to have no flow.
-    static var isEmpty: Bool { (try? File.readText(folder + "count"))?.split(separator: "\n") == ["0"] }
+    static var isEmpty: Bool { count == 0 }
+    /// Whether it is known to have at most ``NetworkLimits/fewFlows``.
+    static var areFew: Bool { count ?? .max <= NetworkLimits.fewFlows }
+
+    private static var count: Int? {
+        (try? File.readText(folder + "count")).flatMap { Int($0.prefix(while: \.isNumber)) }
+    }
 
     /// Applies the settings in the calling thread's namespace. Errors are ignored, so that nothing else fails because
     /// of them.

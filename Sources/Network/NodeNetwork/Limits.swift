@@ -25,6 +25,8 @@ enum NetworkLimits {
     /// Maximum size of a kernel socket table, at about 150 bytes per socket.
     static let socketTableBytes = 64 << 20
     static let socketTablePieceBytes = 1 << 16
+    /// Up to this many flows of a namespace are read unfiltered, which takes about as long as a walk of the kernel's table.
+    static let fewFlows: Int = 2_000
     /// Delay between a rule change and the conntrack sweep. Changes during the delay wait for the next sweep.
     static let sweepDelayMicroseconds: UInt32 = 100_000
     /// How long an ended container's last packets are still delivered. Its remaining connections are reset afterwards.

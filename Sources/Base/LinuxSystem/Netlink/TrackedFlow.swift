@@ -112,6 +112,10 @@ extension NetlinkRequest {
         return NetlinkRequest(type: FlowMessage.get, flags: Flags.dump, payload: payload)
     }
 
+    static func dumpAllFlows(family: UInt8) -> NetlinkRequest {
+        NetlinkRequest(type: FlowMessage.get, flags: Flags.dump, payload: FlowMessage.header(family))
+    }
+
     /// Dumps the flows that have seen no reply. Kernels before 5.15 ignore this filter and return all.
     static func dumpUnansweredFlows(family: UInt8 = RouteMessage.ipv4) -> NetlinkRequest {
         var payload = FlowMessage.header(family)
@@ -271,9 +275,12 @@ extension NetlinkSocket {
     /// The flows that match `isWanted`. Only flows of `transports`, and unanswered flows of any protocol, are
     /// considered; the kernel filters out the rest.
     ///
-    /// - Parameter subnets: nil for IPv4 flows; otherwise IPv6 flows to hosts of these subnets.
+    /// - Parameters:
+    ///   - subnets: nil for IPv4 flows; otherwise IPv6 flows to hosts of these subnets.
+    ///   - areFew: whether the namespace has few flows. Each dump walks the whole machine's table, so one dump of all
+    ///     flows is then cheaper than one for each filter.
     public mutating func openFlows(
-        of transports: [UInt8] = [TrackedFlow.udp], in subnets: [DualSubnet]? = nil,
+        of transports: [UInt8] = [TrackedFlow.udp], in subnets: [DualSubnet]? = nil, areFew: Bool = false,
         where isWanted: (TrackedFlow) -> Bool
     ) throws(Errno) -> [TrackedFlow.Entry] {
         let family = subnets == nil ? RouteMessage.ipv4 : RouteMessage.ipv6
@@ -281,6 +288,10 @@ extension NetlinkSocket {
         func take(_ message: NetlinkReply, _ isAsked: (TrackedFlow) -> Bool) {
             guard let flow = TrackedFlow(message, in: subnets ?? []), isAsked(flow), isWanted(flow) else { return }
             found.append(TrackedFlow.Entry(flow, message))
+        }
+        if areFew {
+            try dump(.dumpAllFlows(family: family)) { take($0) { transports.contains($0.transport) || !$0.isAnswered } }
+            return found
         }
         for transport in transports {
             try dump(.dumpFlows(transport: transport, family: family)) { take($0) { $0.transport == transport } }

@@ -259,12 +259,15 @@ final class ServiceTranslator: Sendable {
         var flows = try NetlinkSocket(.netfilter)
         // TCP connections may be numerous, and need sweeping only when a task has exited.
         let connections = container.wanted.hasEnded(containersOf: former) ? [TrackedFlow.tcp] : []
-        var stale = try flows.openFlows(of: [TrackedFlow.udp, TrackedFlow.icmp] + connections) {
+        let areFew: Bool = FlowTracking.areFew
+        var stale = try flows.openFlows(of: [TrackedFlow.udp, TrackedFlow.icmp] + connections, areFew: areFew) {
             container.wanted.isStale($0, former: former)
         }
         let subnets = container.wanted.dualSubnets.union(former.dualSubnets)
         if !subnets.isEmpty {
-            stale += try flows.openFlows(of: [TrackedFlow.udp, TrackedFlow.icmpv6] + connections, in: Array(subnets)) {
+            stale += try flows.openFlows(
+                of: [TrackedFlow.udp, TrackedFlow.icmpv6] + connections, in: Array(subnets), areFew: areFew
+            ) {
                 container.wanted.isStale($0, former: former)
             }
         }
