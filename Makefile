@@ -78,7 +78,7 @@ endef
 
 help:
 	@$(call describe,Use,demo demo-down build install uninstall package)
-	@$(call describe,Change,fmt lint test test-cluster test-one simulate clean)
+	@$(call describe,Change,fmt lint test test-cluster test-one simulate docs clean)
 	@$(call describe,Longer,test-all old-releases bench fuzz release)
 	@$(call describe,More,help-all)
 
@@ -373,6 +373,18 @@ bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and
 
 protos: ## Generate the Swift code of Protocols/buildkit.proto.
 	Protocols/generate.sh
+
+reference: programs ## Generate the reference of commands and of x- keys in docs/reference.
+	deploy/manual/reference.py $(BUILT) docs/reference
+
+docs: ## Build the manual as a site with search, in .build/site and .build/swarm-manual.zip.
+	@/usr/bin/python3 -m pip --version >/dev/null 2>&1 || deploy/build/install.sh "to fetch the site's generator" python3-pip
+	@cmp -s deploy/manual/requirements.txt .build/zensical/requirements.txt || { rm -rf .build/zensical && \
+	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-deps --target .build/zensical \
+	    --requirement deploy/manual/requirements.txt && cp deploy/manual/requirements.txt .build/zensical/; }
+	@deploy/manual/website.py .build/zensical .build/site
+	@cd .build && rm -f swarm-manual.zip && /usr/bin/python3 -m zipfile --create swarm-manual.zip site
+	@echo "To read it at http://127.0.0.1:8000, run: python3 -m http.server --bind 127.0.0.1 --directory .build/site"
 
 fmt: ## Format the code.
 	swift format -i -r Sources Tests Package.swift

@@ -79,8 +79,20 @@ jobs:
       - run: make test-cluster
         if: matrix.architecture == 'amd64'
 
+  # The site's generator comes from PyPI, so it runs apart from the programs' build.
+  manual:
+    needs: check
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: make docs
+      - uses: actions/upload-artifact@v6
+        with: {name: manual, path: .build/swarm-manual.zip, include-hidden-files: true, if-no-files-found: error, overwrite: true}
+
   sign:
-    needs: build
+    needs: [build, manual]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
@@ -96,6 +108,9 @@ jobs:
           if compgen -G '.build/release-files/arm64/*.deb'; then exit; fi
           rm -rf .build/release-files/arm64
           echo "::warning::This release has no files for ARM64, because their build failed."
+      - uses: actions/download-artifact@v7
+        with: {name: manual, path: .build/manual}
+      - run: cp .build/manual/swarm-manual.zip .build/release-files/amd64/
       - run: make release-sign
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}

@@ -79,7 +79,7 @@ install_folder docs "$doc/manual"
 install_folder deploy/examples "$doc/examples"
 # Links between manual and examples follow the new names. Links to the rest of the source become plain text.
 find "$doc" -name '*.md' -exec sed -i -E -e 's|\.\./\.\./docs/|../manual/|g' -e 's|\.\./deploy/examples/|../examples/|g' \
-    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
+    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|deploy|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
 # Keep existing settings.
 [ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/package/swarmd.conf "$root/etc/swarm/swarmd.conf"
 
@@ -87,7 +87,7 @@ help=$(mktemp -d)
 trap 'rm -rf "$help"' EXIT
 for program in swarmctl swarmd; do
     "${emulator[@]}" "$programs/$program" --experimental-dump-help >"$help/$program.json"
-    deploy/package/help.py "$help/$program.json" "$(programs_version)" "$help"
+    deploy/manual/help.py "$help/$program.json" "$(programs_version)" "$help"
 done
 for page in "$help"/*.[18]; do
     install -d "$to/share/man/man${page##*.}"

@@ -3,6 +3,7 @@
 # client's image for each architecture's PROGRAMS, their checksums, an install script and an apt repository. KEY names the
 # secret key in GnuPG's keyring that signs them, and RELEASE_URL the install script's default address. `make release` calls it.
 # A folder that release-files.sh has written can take the place of PROGRAMS. Signing it needs no Swift, and runs none of its files.
+# If such a folder has the swarm-manual.zip of `make docs`, the release has it too.
 set -euo pipefail
 export LC_ALL=C
 umask 022
@@ -30,6 +31,7 @@ trap 'rm -rf "$work"' EXIT
 for programs in "$1" "${@:4}"; do
     if compgen -G "$programs/*.deb" >/dev/null; then
         cp "$programs"/*.{deb,tar.gz,tgz,cdx.json} "$work/"
+        [ ! -e "$programs/swarm-manual.zip" ] || cp "$programs/swarm-manual.zip" "$work/"
     else
         "$deploy/release/release-files.sh" "$programs" "$work"
     fi
@@ -47,6 +49,7 @@ version=$(field Version) architectures=$(field Architecture)
     sed -e "s|@VERSION@|$version|; s|@ADDRESS@|$address|; s|@FINGERPRINT@|$fingerprint|; s|@KEY@|$public_key|" \
         -e "/^\. deploy\/package\/common.sh$/{r $deploy/package/common.sh" -e 'd}' "$deploy/release/get.sh" >install.sh
     sha256sum -- *.deb *.tar.gz *.tgz *.cdx.json install.sh >SHA256SUMS
+    [ ! -e swarm-manual.zip ] || sha256sum swarm-manual.zip >>SHA256SUMS
     sign --armor --detach-sign --output SHA256SUMS.asc SHA256SUMS
 
     # A flat repository, which any web server can serve.

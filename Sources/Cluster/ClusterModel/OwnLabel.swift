@@ -1,5 +1,5 @@
 /// The labels below `swarm.`, in which this project stores what Docker's API has no field for. Every client passes
-/// labels through unchanged. `docs/reference/labels.md` lists those that people set.
+/// labels through unchanged. `docs/reference/keys.md` lists those that people set.
 ///
 /// A case with keys stands for a family, such as `swarm.readiness.tcp`. The type that parses the family has its keys.
 public enum OwnLabel: String, Hashable, Sendable, CaseIterable {

@@ -36,7 +36,7 @@ def anchors(path):
 
 
 def check_target(name, target, other, anchor):
-    if not other.exists():
+    if not other.exists() or not other.is_relative_to(root):
         faults.append(f"{name}: {target}: there is no such file")
     elif anchor and anchor not in anchors(other):
         faults.append(f"{name}: {target}: there is no such heading")
@@ -64,7 +64,7 @@ for name in pages:
 # Comments, messages and scripts name a page by its path, and a heading by its anchor or in quotes after a comma.
 for name in files:
     text = (root / name).read_text(errors="replace")
-    for found in re.finditer(r'(?<![\w/.-])(docs/[\w/-]+\.md)(?:#([\w-]+)|, "([^"\n]+)")?', text):
+    for found in re.finditer(r'(?<![\w/.-])((?:docs|Protocols|Sources|Tests|deploy)/[\w/-]+\.md)(?:#([\w-]+)|, "([^"\n]+)")?', text):
         check_target(name, found[0], root / found[1], found[2] or anchor_of(found[3] or ""))
 
 for name in pages:

@@ -107,6 +107,7 @@ class GitHubTests(unittest.TestCase):
             write(tree / "DEBIAN/control", f"Package: swarmd\nVersion: {VERSION}\nArchitecture: {architecture}\n")
             run("dpkg-deb", "--nocheck", "--build", tree, folder / f"swarmd_{VERSION}_{architecture}.deb")
             run("tar", "-C", tree, "-czf", folder / f"swarm-{VERSION}-{machine}.tar.gz", "usr")
+        write(self.root / ".build/release-files/amd64/swarm-manual.zip", "")
         self.environment = {
             "PATH": f"{self.root}/bin:/usr/bin:/bin", "GITHUB": str(self.github), "GITHUB_REPOSITORY": "owner/name",
             "GITHUB_SERVER_URL": "https://github.example", "RELEASE_TAG": f"v{VERSION}",
@@ -126,7 +127,7 @@ class GitHubTests(unittest.TestCase):
         assets = self.github / "assets"
         run("gpgv", "--homedir", self.root, "--keyring", "./swarm-keyring.gpg", "SHA256SUMS.asc", "SHA256SUMS",
             cwd=assets)
-        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=assets).count(": OK"), 9)
+        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=assets).count(": OK"), 10)
 
     def test_the_tag_must_fit_sources_changelog_and_packages(self):
         self.make("check")

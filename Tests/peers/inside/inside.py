@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """inside.py PROGRAMS [--all]: compares what a program sees under Docker with Compose, and in a stack. Needs root.
 
-A difference fails unless Tests/peers/inside/differences.md has a row for it, and so does an entry that no longer differs.
+A difference fails unless differences.md has a row for it, and so does an entry that no longer differs.
 --all also prints the differences that have a row.
 """
 import json

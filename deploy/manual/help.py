@@ -2,6 +2,7 @@
 """help.py HELP VERSION FOLDER: writes manual pages and completions for bash, zsh and fish into FOLDER.
 
 HELP is what a program prints for --experimental-dump-help: all that its own --help says, as JSON. So there is one text for both.
+reference.py writes the same text as Markdown.
 """
 import json
 import os
@@ -93,6 +94,7 @@ class Option:
         self.value = (data.get("valueName") or "value") if data["kind"] == "option" else ""
         self.help = (data.get("abstract") or "").strip()
         self.default = data.get("defaultValue") or ""
+        self.section = data.get("sectionTitle") or ""
         self.repeats = data.get("isRepeating", False)
         self.choices = choices(data)
 
@@ -141,7 +143,8 @@ def prose(text):
     return "\n".join(lines)
 
 
-def synopsis(command):
+def usage(command):
+    """What follows the command's name."""
     parts = ["[OPTIONS]"] if command.options else []
     for word in command.words:
         if word.get("valueName") == "words" and command.verb() in SYNOPSES:
@@ -151,7 +154,11 @@ def synopsis(command):
         parts.append(f"[{text}]" if word.get("isOptional") else text)
     if command.commands:
         parts.append("COMMAND")
-    return f".B {escaped(' '.join(command.path))}\n{escaped(' '.join(parts))}"
+    return " ".join(parts)
+
+
+def synopsis(command):
+    return f".B {escaped(' '.join(command.path))}\n{escaped(usage(command))}"
 
 
 def page(command, section, version, date):
