@@ -49,7 +49,7 @@ extension EnginePart {
         return copy
     }
 
-    /// A copy that may write a user's invitation, keys, tickets and login in that user's name.
+    /// A copy that may write a user's invitation, keys, login and sessions in that user's name.
     package func keepingRecord(of caller: Caller) -> Self {
         var keeper = caller
         keeper.rights = .administrator

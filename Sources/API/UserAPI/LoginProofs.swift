@@ -20,11 +20,13 @@ enum TimeCode {
 
 /// Why a password, or its code, opens nothing.
 package enum PasswordRefusal: Error, Hashable, CustomStringConvertible {
-    case wrongLogin, wrongPassword, wrongCode, needsCode
+    case wrongLogin, wrongPassword, wrongCode, needsCode, sessionEnded
+    /// The password is right, but the browser is unknown, and there were too many wrong codes.
+    case locked
     case wait(seconds: Int64)
 
     /// Whether it counts against the ``GuessLimits``.
-    package var isGuess: Bool { [.wrongLogin, .wrongPassword, .wrongCode].contains(self) }
+    package var isGuess: Bool { [.wrongLogin, .wrongPassword, .wrongCode, .locked].contains(self) }
 
     package var description: String {
         switch self {
@@ -32,6 +34,10 @@ package enum PasswordRefusal: Error, Hashable, CustomStringConvertible {
         case .wrongPassword: "wrong password"
         case .wrongCode: "the code is wrong or was used: enter the next one, and check the clock of your device"
         case .needsCode: "enter the code that your authenticator shows"
+        case .sessionEnded: "the session has ended: log in again"
+        case .locked:
+            "this login has had \(PersonalLogin.lockingCodes) wrong codes in a row. Use a browser that has logged in "
+                + "before, and change your password; or ask an administrator for a reset"
         case .wait(let seconds): "too many attempts: try again in \(seconds) s"
         }
     }
@@ -42,18 +48,53 @@ extension PersonalLogin {
 
     var hasFactor: Bool { !factorKey.isEmpty }
 
-    /// Accepts a code of this step or of a neighbouring one, unless it or a later one was used (RFC 6238 §5.2).
+    /// Accepts a code of this step or of a neighbouring one, unless it or a later one was used (RFC 6238 §5.2), or else
+    /// a recovery code.
     mutating func use(code: String?, at now: Timestamp) throws(PasswordRefusal) {
         guard hasFactor else { return }
-        let given = Array((code ?? "").utf8.filter { $0 != UInt8(ascii: " ") })
-        guard !given.isEmpty else { throw .needsCode }
+        // Digests are compared, so that the time of a comparison tells nothing.
+        guard let given = Self.digest(ofCode: code ?? "") else { throw .needsCode }
         let present = TimeCode.step(at: now)
         let matching = (max(present, 1) - 1...present + 1).filter { step in
-            // Digests are compared in constant time.
-            SHA256.hash(data: given) == SHA256.hash(data: Array(TimeCode.code(of: factorKey, at: step).utf8))
+            given == Self.digest(ofCode: TimeCode.code(of: factorKey, at: step))
         }
-        guard let step = matching.last, step > usedStep else { throw .wrongCode }
-        usedStep = step
+        if let step = matching.last, step > usedStep {
+            usedStep = step
+        } else {
+            guard let index = recoveryCodes.firstIndex(of: given) else { throw .wrongCode }
+            recoveryCodes.remove(at: index)
+        }
+        // Whoever has caused a lock still knows the password.
+        if !isLocked { forgetWrongCodes() }
+    }
+
+    mutating func noteWrongCode(from origin: String, at now: Timestamp) {
+        if wrongCodes == 0 { wrongSince = now }
+        wrongCodes += 1
+        wrongOrigin = origin
+    }
+
+    mutating func forgetWrongCodes() {
+        wrongCodes = 0
+        wrongSince = .zero
+        wrongOrigin = ""
+    }
+
+    /// Replaces the recovery codes. They have only digits, because the field for codes shows a phone's number pad.
+    mutating func renewRecoveryCodes() -> [String] {
+        let codes: [String] = (0..<UserLimits.recoveryCodes).map { _ in
+            let groups = (0..<UserLimits.recoveryGroups).map { _ in String(Int.random(in: 10_000..<20_000)).dropFirst()
+            }
+            return groups.joined(separator: " ")
+        }
+        recoveryCodes = codes.compactMap { Self.digest(ofCode: $0) }
+        return codes
+    }
+
+    /// Nil for an empty code. Spaces do not count.
+    private static func digest(ofCode code: String) -> [UInt8]? {
+        let digits: [UInt8] = code.utf8.filter { $0 != UInt8(ascii: " ") }
+        return digits.isEmpty ? nil : UserSecret.digest(of: digits)
     }
 
     /// A device cookie in OWASP's sense: it proves an earlier login, and opens nothing.
@@ -84,6 +125,7 @@ enum PasswordRules {
         """
 
     static func check(_ password: String, of name: String) throws(Failure) {
+        let password = password.composed
         let (length, allowed) = (password.unicodeScalars.count, UserLimits.passwordLength)
         guard allowed.contains(length) else {
             throw Failure(
@@ -105,5 +147,14 @@ enum PasswordRules {
                 "the password is easy to guess, because most of it is a sequence, a repetition, your name or a "
                     + "well-known password: choose another one")
         }
+    }
+}
+
+extension String {
+    /// Unicode's normalization form C. Keyboards and password managers differ in how they encode a letter such as é.
+    var composed: String {
+        var bytes: [UInt8] = []
+        _withNFCCodeUnits { bytes.append($0) }
+        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -1,4 +1,5 @@
 import CSodium
+import Glibc
 import LinuxSystem
 import Primitives
 import Sealing
@@ -25,26 +26,42 @@ final class PasswordChecks: Sendable {
 
 /// Computes one Argon2id hash at a time.
 actor HashQueue {
+    private static let lackOfMemory = Failure(.resourceExhausted, "this manager lacks the memory to check a password")
+
     private var waiting = 0
     private var last: Task<Void, Never>?
 
     func hash(_ password: String) async throws -> String {
-        try await run {
+        let password = password.composed
+        return try await run {
             var text = [CChar](repeating: 0, count: Int(crypto_pwhash_argon2id_strbytes()))
             let result = crypto_pwhash_argon2id_str(
                 &text, password, UInt64(password.utf8.count), UserLimits.hashPasses, UserLimits.hashBytes)
-            guard result == 0 else { throw Failure(.resourceExhausted, "this manager lacks the memory for a hash") }
+            guard result == 0 else { throw Self.lackOfMemory }
             return String(decoding: text.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
         }
     }
 
     /// Takes as long without a hash, so that the time does not tell who is a user.
     func verify(_ password: String, against hash: String?) async throws -> Bool {
-        guard let hash else {
-            _ = try await self.hash(password)
-            return false
+        // A hash from before 0.10.0 may be of a password that was not composed.
+        let composed = password.composed
+        for form in composed.utf8.elementsEqual(password.utf8) ? [password] : [composed, password] {
+            guard let hash else {
+                _ = try await self.hash(form)
+                continue
+            }
+            if try await run({ try Self.matches(form, hash) }) { return true }
         }
-        return try await run { crypto_pwhash_argon2id_str_verify(hash, password, UInt64(password.utf8.count)) == 0 }
+        return false
+    }
+
+    private static func matches(_ password: String, _ hash: String) throws -> Bool {
+        errno = 0
+        if crypto_pwhash_argon2id_str_verify(hash, password, UInt64(password.utf8.count)) == 0 { return true }
+        // libsodium fails in the same way if it gets no memory. After a mismatch, it sets EINVAL.
+        guard errno != ENOMEM else { throw lackOfMemory }
+        return false
     }
 
     func run<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws -> Value {

@@ -24,23 +24,28 @@ extension UserAPI {
         return (user, try Grant(user, key: [], at: now))
     }
 
+    /// - Parameter address: the browser's, as the dashboard states it.
     /// - Returns: the session's grant, and the browser's token.
-    package func setPassword(_ password: String, byLink secret: String, from origin: String) async throws -> (
-        Grant, String
-    ) {
-        let (user, grant) = try holder(ofLink: secret)
+    package func setPassword(
+        byLink secret: String, _ request: AccessJSON.LoginRequest, at address: String, from origin: String
+    ) async throws -> (Grant, String) {
+        var (user, grant) = try holder(ofLink: secret)
+        let password = request.Password ?? ""
+        let wish = try SessionWish(request, at: address)
         try PasswordRules.check(password, of: user.name)
         let hash = try await passwords.attempt(by: [.browser(UserSecret.digest(of: secret.utf8))]) {
             try await passwords.known.hash(password)
         }
-        var login = PersonalLogin(passwordHash: hash, browserKey: UserSecret.key(bytes: 32), stamp: Self.freshStamp())
+        var login = PersonalLogin(passwordHash: hash, browserKey: Self.freshBrowserKey(), stamp: Self.freshStamp())
         login.lastUsedAt = cluster.now()
         try await keepingRecord(of: grant.caller(from: origin)).write { tables in
-            var user = try holder(ofLink: secret, in: tables).user
+            user = try holder(ofLink: secret, in: tables).user
             (user.login, user.link) = (login, nil)
+            user.sessions = []
+            grant = try user.openSession(wish, in: tables, at: cluster.now())
             return [.update(.user(user), bySpec: true)]
         }
-        return (Self.session(under: grant, login), login.token())
+        return (grant, login.token())
     }
 
     /// - Parameter address: the browser's, as the dashboard states it.
@@ -48,6 +53,7 @@ extension UserAPI {
     package func logIn(_ name: String, _ request: AccessJSON.LoginRequest, at address: String, from origin: String)
         async throws -> (Grant, String)
     {
+        let wish = try SessionWish(request, at: address)
         var accounts: [GuessLimits.Account] = [
             .init(address: address), .strangers(name: UserSecret.digest(of: name.utf8)),
         ]
@@ -60,17 +66,27 @@ extension UserAPI {
             guard try await queue.verify(request.Password ?? "", against: user?.login?.passwordHash), let user,
                 let login = user.login
             else { throw PasswordRefusal.wrongLogin }
-            let grant = Self.session(under: try Grant(user, key: [], at: cluster.now()), login)
-            try await update(login, under: grant, from: origin) { current in
-                try current.use(code: request.Code, at: cluster.now())
-                current.lastUsedAt = cluster.now()
+            var grant = try Grant(user, key: [], at: cluster.now())
+            let browser = login.browser(of: request.Browser)
+            do {
+                try await update(login, under: grant, from: origin) { user, tables in
+                    guard user.login?.isLocked != true || browser != nil else { throw PasswordRefusal.locked }
+                    try user.login?.use(code: request.Code, at: cluster.now())
+                    user.login?.lastUsedAt = cluster.now()
+                    grant = try user.openSession(wish, in: tables, at: cluster.now())
+                }
+            } catch let refusal as PasswordRefusal where refusal.isGuess {
+                let reason = refusal == .locked ? "the login is locked for unknown browsers" : "the code is wrong"
+                let text = "the password is right, but \(reason)"
+                audit.add([AuditRecord(grant.caller(from: origin), "dashboard login", name, refusal: text)])
+                throw refusal
             }
-            return (grant, login.browser(of: request.Browser).map { login.token(of: $0) } ?? login.token())
+            return (grant, browser.map { login.token(of: $0) } ?? login.token())
         }
     }
 
-    /// Checks the caller's own password, and then changes it or the second factor.
-    func changeLogin(_ change: AccessJSON.LoginChange) async throws {
+    /// Checks the caller's own password, and then changes it, the second factor or the recovery codes.
+    func changeLogin(_ change: AccessJSON.LoginChange) async throws -> AccessJSON.ChangedLogin {
         guard let grant, let login = try await managerTables().users[grant.user]?.login else {
             throw Failure(
                 .failedPrecondition,
@@ -79,51 +95,88 @@ extension UserAPI {
         }
         if let password = change.NewPassword { try PasswordRules.check(password, of: grant.name) }
         let queue = passwords.known
+        var answer = AccessJSON.ChangedLogin()
         do {
             try await passwords.attempt(by: [.session(grant.user, grant.session?.id)]) {
                 guard try await queue.verify(change.Password, against: login.passwordHash) else {
                     throw PasswordRefusal.wrongPassword
                 }
-                guard change.NewPassword != nil || change.FactorKey != nil else { return }
-                var hash = login.passwordHash
+                guard change.NewPassword != nil || change.FactorKey != nil || change.NewRecoveryCodes == true else {
+                    return
+                }
+                var hash: String?
                 if let password = change.NewPassword { hash = try await queue.hash(password) }
-                try await update(login, under: grant, from: caller.origin) { current in
-                    if let key = change.FactorKey { try current.setFactor(key, code: change.Code, at: cluster.now()) }
-                    current.passwordHash = hash
+                try await update(login, under: grant, from: caller.origin) { user, tables in
+                    guard var current = user.login else { return }
+                    answer = try current.apply(change, hash: hash, in: tables, at: cluster.now())
                     (current.stamp, current.changedBy) = (Self.freshStamp(), grant.session?.id ?? 0)
+                    user.login = current
+                    user.sessions.removeAll { $0.id != grant.session?.id }
                 }
             }
         } catch let refusal as PasswordRefusal {
             audit.add([AuditRecord(caller, "POST /whoami/login", stack: nil, refusal: refusal.description)])
             throw Failure(.permissionDenied, refusal.description)
         }
+        return answer
     }
 
-    /// Writes a change of the login whose password was checked.
+    /// Writes a change of the user whose password was checked. A wrong code is counted instead, in the same
+    /// transaction, so that guesses at several managers gain nothing.
     private func update(
-        _ checked: PersonalLogin, under grant: Grant, from origin: String, _ edit: (inout PersonalLogin) throws -> Void
+        _ checked: PersonalLogin, under grant: Grant, from origin: String,
+        _ edit: (inout User, ClusterTables) throws -> Void
     ) async throws {
+        var isWrongCode = false
         try await keepingRecord(of: grant.caller(from: origin)).write { tables in
             try grant.check(tables.users[grant.user], at: cluster.now())
-            guard var user = tables.users[grant.user], var login = user.login, login.stamp == checked.stamp else {
+            guard let stored = tables.users[grant.user], stored.login?.stamp == checked.stamp else {
                 throw Failure(.failedPrecondition, "the login of \(grant.name) has just been changed: try again")
             }
-            try edit(&login)
-            user.login = login
+            var user = stored
+            isWrongCode = false
+            do { try edit(&user, tables) } catch PasswordRefusal.wrongCode where checked.hasFactor && tables.isUpgraded
+            {
+                isWrongCode = true
+                user = stored
+                user.login?.noteWrongCode(from: origin, at: cluster.now())
+            }
             return [.update(.user(user), bySpec: false)]
         }
+        if isWrongCode { throw PasswordRefusal.wrongCode }
     }
 
     private static func freshStamp() -> UInt64 { .random(in: 1 ... .max) }
 
-    private static func session(under grant: Grant, _ login: PersonalLogin) -> Grant {
-        var grant = grant
-        (grant.isOfDashboard, grant.session) = (true, Grant.Session(id: freshStamp(), stamp: login.stamp))
-        return grant
-    }
+    fileprivate static func freshBrowserKey() -> [UInt8] { UserSecret.key(bytes: 32) }
 }
 
 extension PersonalLogin {
+    /// - Parameter hash: of the new password, if there is one.
+    fileprivate mutating func apply(
+        _ change: AccessJSON.LoginChange, hash: String?, in tables: ClusterTables, at now: Timestamp
+    ) throws -> AccessJSON.ChangedLogin {
+        var answer = AccessJSON.ChangedLogin()
+        if let key = change.FactorKey {
+            try setFactor(key, code: change.Code, at: now)
+        } else {
+            try use(code: change.Code, at: now)
+        }
+        if change.NewRecoveryCodes == true, !hasFactor {
+            throw Failure(.failedPrecondition, "recovery codes need a second factor, and you have none")
+        }
+        if change.NewRecoveryCodes == true || change.FactorKey != nil && hasFactor && tables.isUpgraded {
+            answer.RecoveryCodes = renewRecoveryCodes()
+        }
+        guard let hash else { return answer }
+        passwordHash = hash
+        forgetWrongCodes()
+        // Whoever knew the old password may have a known browser.
+        browserKey = UserAPI.freshBrowserKey()
+        answer.Browser = token()
+        return answer
+    }
+
     /// - Parameters:
     ///   - text: the new key in hexadecimal; empty to remove the factor.
     ///   - code: proves that the person holds the factor that is added or removed.
@@ -136,6 +189,8 @@ extension PersonalLogin {
         if hasFactor {
             try use(code: code, at: now)
             (factorKey, usedStep) = ([], 0)
+            recoveryCodes = []
+            forgetWrongCodes()
             return
         }
         let sizes = UserLimits.factorKeyBytes

@@ -32,6 +32,7 @@ extension User {
     mutating func apply(
         _ change: AccessJSON.UserChange, invitation: [UInt8], in tables: ClusterTables, at now: Timestamp
     ) throws(Failure) {
+        let formerRights = rights
         if change.Admin == true { (deploy, view) = ([], []) }
         isAdministrator = change.Admin ?? isAdministrator
         deploy = try patterns(deploy, adding: change.AddDeploy ?? [], removing: change.RemoveDeploy ?? [])
@@ -53,6 +54,7 @@ extension User {
                 in: tables)
         }
         if change.RemoveLogin == true { (login, link) = (nil, nil) }
+        if change.RemoveLogin == true || rights != formerRights { sessions = [] }
         guard let seconds = change.InviteForSeconds else { return }
         if seconds == 0 { link = nil }
         self.invitation = try User.end(after: seconds, now).map { OneTimeSecret(digest: invitation, expiresAt: $0) }
@@ -104,7 +106,6 @@ extension User {
                 "\(name) has no key with the fingerprint \(fingerprint): \(Remedy.inspectUser(name)) lists them")
         }
         keys.removeAll { $0.digest == digest }
-        tickets.removeAll { $0.key == digest }
     }
 
     /// Does nothing if the user has the key already.

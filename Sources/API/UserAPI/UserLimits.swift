@@ -11,9 +11,13 @@ package enum UserLimits {
     static let invitationAddresses = 5
     static let longestValidity = Duration.seconds(100 * 365 * 86_400)
 
-    /// Unused tickets. It also limits the writes that a viewer can cause.
-    static let ticketsPerUser = 8
-    static let ticketValidity = Duration.seconds(300)
+    /// Stored sessions. A further one ends the one that was used longest ago.
+    static let browsersPerUser = 32
+    static let sessionValidity: Duration = .seconds(86_400)
+    static let lastingValidity: Duration = .seconds(30 * 86_400)
+    /// A session's use is stored this rarely. It also limits the writes that a viewer can cause.
+    static let useInterval: Duration = .seconds(300)
+    static let shortestSessionSecretBytes = 32
     /// SSH logins and dashboard sessions at one manager.
     package static let sessionsPerUser = 128
     /// Open connections at one manager, so that no user takes all of its file descriptors.
@@ -34,6 +38,9 @@ package enum UserLimits {
     static let guessesOfName = GuessLimits.Rate(atOnce: 20, interval: .seconds(120))
     /// RFC 4226 §4 recommends 160 bits.
     static let factorKeyBytes = 20...64
+    static let recoveryCodes = 10
+    /// A recovery code has this many groups of four digits.
+    static let recoveryGroups = 4
 
     /// The TLS handshake, the whole of an enrolment, or the request at the login socket.
     package static let identificationTimeout = Duration.seconds(30)

@@ -12,7 +12,7 @@ import Primitives
 /// Routes for the cluster's users, an extension of Docker's API.
 package enum UserRoute: SubjectRoute {
     case list
-    case inspect(String), create(String), update(String), remove(String), ticket(String)
+    case inspect(String), create(String), update(String), remove(String)
 
     package init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.count, path.last) {
@@ -21,7 +21,6 @@ package enum UserRoute: SubjectRoute {
         case (.delete, 2, _): self = .remove(path[1])
         case (.post, 3, "create"): self = .create(path[1])
         case (.post, 3, "update"): self = .update(path[1])
-        case (.post, 3, "ticket"): self = .ticket(path[1])
         default: return nil
         }
     }
@@ -45,20 +44,21 @@ package enum UserRoute: SubjectRoute {
             }
             await api.followUsers()
             return Reply.empty(.noContent)
-        case .ticket(let name): return try Reply.json(try await api.issueTicket(for: name, key: []))
         }
     }
 }
 
 /// Routes about the caller itself.
 package enum CallerRoute: SubjectRoute {
-    case identity, ticket, login
+    case identity, login, sessions
+    case endSession(String)
 
     package init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path) {
         case (.get, ["whoami"]): self = .identity
-        case (.post, ["whoami", "ticket"]): self = .ticket
         case (.post, ["whoami", "login"]): self = .login
+        case (.get, ["whoami", "sessions"]): self = .sessions
+        case (.delete, _) where path.dropLast() == ["whoami", "sessions"]: self = .endSession(path[2])
         default: return nil
         }
     }
@@ -76,26 +76,20 @@ package enum CallerRoute: SubjectRoute {
                 let shown = AccessJSON.User(user, at: api.cluster.now())
                 identity.ExpiresAt = shown.ExpiresAt
                 (identity.HasPassword, identity.HasSecondFactor) = (shown.HasPassword, shown.HasSecondFactor)
+                if let login = user.login, login.hasFactor {
+                    identity.RecoveryCodes = login.recoveryCodes.count
+                    identity.WrongCodes = login.wrongCodes
+                }
             }
             return try Reply.json(identity)
         case .login:
             let body = try await exchange.body(AccessJSON.LoginChange.self)
             if let field = try body.unsupported().first { throw Failure(.invalidArgument, "\(field): unknown field") }
-            try await api.changeLogin(body.value)
+            return try Reply.json(try await api.changeLogin(body.value))
+        case .sessions: return try Reply.json(try await api.ownSessions())
+        case .endSession(let id):
+            try await api.endOwnSession(id)
             return Reply.empty(.noContent)
-        case .ticket:
-            guard let grant = api.grant else {
-                throw Failure(
-                    .failedPrecondition,
-                    "\(api.caller.author.name) is not a user of the cluster: an administrator gets a user's ticket with "
-                        + "\(Remedy.issueTicket("NAME"))")
-            }
-            guard !grant.isOfDashboard else {
-                let kind = grant.session == nil ? "ticket" : "password"
-                throw Failure(.permissionDenied, "a \(kind)'s session gets no further ticket: use a key")
-            }
-            return try Reply.json(
-                try await api.keepingRecord(of: api.caller).issueTicket(for: grant.name, key: grant.key))
         }
     }
 }
@@ -210,24 +204,5 @@ extension UserAPI {
             try? UserAddress(UserAddress(manager.address, defaultPort: port).host, defaultPort: port)
         }
         return Array(([own] + others.filter { $0 != own }).prefix(UserLimits.invitationAddresses))
-    }
-
-    fileprivate func issueTicket(for name: String, key: [UInt8]) async throws -> AccessJSON.Ticket {
-        let (secret, now) = (UserSecret.fresh(bytes: Invitation.secretBytes), cluster.now())
-        let ticket = OneTimeSecret(
-            digest: UserSecret.digest(of: secret.utf8), expiresAt: now + UserLimits.ticketValidity, key: key)
-        try await write { tables in
-            var user = try tables.existingUser(name)
-            _ = try Grant(user, key: key, at: now)
-            user.tickets = user.tickets.filter { now < $0.expiresAt } + [ticket]
-            guard user.tickets.count <= UserLimits.ticketsPerUser else {
-                throw Failure(
-                    .failedPrecondition,
-                    "\(name) has \(UserLimits.ticketsPerUser) unused tickets, which is the limit: use one, or wait until "
-                        + "one expires")
-            }
-            return [.update(.user(user), bySpec: false)]
-        }
-        return AccessJSON.Ticket(Ticket: secret, ExpiresAt: ticket.expiresAt.rfc3339)
     }
 }

@@ -1,4 +1,5 @@
 import ClusterModel
+import Crypto
 import FoundationEssentials
 import Operations
 import Primitives
@@ -35,6 +36,10 @@ struct DashboardCaller: Hashable {
     var address = ""
     /// The header ``ServedDashboard/proofHeader`` of a request that came by HTTPS.
     var proof: String?
+    /// The IP address that has connected, which may be a reverse proxy's.
+    var peer = ""
+    /// The ``BrowserName``.
+    var client = ""
 }
 
 /// Access control for the dashboard, which may have the full power of the API. Times are relative to an arbitrary
@@ -51,20 +56,12 @@ package struct DashboardGuard {
         case isOut
     }
 
-    /// The result of a login attempt.
-    enum Login: Hashable {
-        case enters(cookie: String)
-        case isWrong
-        /// The password was not checked, because there were too many failed attempts.
-        case wait(seconds: Int64)
-    }
-
     /// The authentication method.
     private enum Door {
         /// The token is valid until its first use. From then on, that browser presents the session.
         case link(token: String?, session: String)
-        /// People log in as themselves, or with the shared password if there is one.
-        case password(DashboardPassword?)
+        /// People log in as themselves.
+        case logins
     }
 
     /// The cookie's name. It is unique per dashboard, because browsers share cookies between all ports of a host.
@@ -73,12 +70,15 @@ package struct DashboardGuard {
     /// Another name gains nothing where every page needs TLS and a login: the browser has no cookie for it.
     private var admitsAnyName = false
     /// Set behind the front door, which adds it to each request.
-    private var proof: DashboardPassword?
+    private var proof: SHA256Digest?
+    /// Set behind the user's own reverse proxy, which alone may connect.
+    private var proxies: DashboardProxies?
+    /// The end of the refusals of a wrong `Host` and of a wrong `Origin`.
+    private let nameAdvice: String
     /// Whether the dashboard itself, or the front door, terminates TLS.
     private let isSecure: Bool
     private var door: Door
-    private var sessions = DashboardSessions()
-    private var pace = LoginRateLimiter()
+    private(set) var sessions = DashboardSessions()
 
     /// - Parameters:
     ///   - name: unique among the dashboards of a machine.
@@ -90,36 +90,45 @@ package struct DashboardGuard {
         door = .link(token: token, session: session)
         self.hostNames = hostNames.map { $0.lowercased() }
         self.isSecure = isSecure
-    }
-
-    /// Admits any browser that logs in with the password.
-    init(name: String, password: DashboardPassword?, hostNames: [String] = [], isSecure: Bool = false) {
-        cookie = "swarm-" + name
-        door = .password(password)
-        self.hostNames = hostNames.map { $0.lowercased() }
-        self.isSecure = isSecure
+        nameAdvice =
+            "Use an IP address or localhost in the URL, or a name that `swarmctl dashboard --host-name` allows. A reverse "
+            + "proxy must pass on the Host header with its port"
     }
 
     /// Admits only people who log in as themselves.
     init(_ served: ServedDashboard) throws {
-        self.init(
-            name: served.host.isEmpty ? "\(served.port)" : "door", password: nil, hostNames: [served.host],
-            isSecure: true)
+        cookie = "swarm-" + (served.host.isEmpty ? "\(served.port)" : "door")
+        door = .logins
+        isSecure = true
         admitsAnyName = served.host.isEmpty
-        if !served.host.isEmpty { proof = try DashboardPassword(served.proof) }
+        hostNames = served.host.isEmpty ? served.hostNames : [served.host]
+        if !served.host.isEmpty {
+            guard !served.proof.isEmpty else { throw CommandFailure("the dashboard's settings lack their proof") }
+            proof = SHA256.hash(data: Array(served.proof.utf8))
+            nameAdvice = "The dashboard's host name is \(served.host)"
+        } else if let name = served.hostNames.first {
+            proxies = DashboardProxies(served)
+            nameAdvice = "Open https://\(name), or give your address to `swarmctl dashboard enable` with --host-name"
+        } else {
+            nameAdvice =
+                "Behind a reverse proxy of your own, run `swarmctl dashboard enable` with --host-name and --trusted-proxy"
+        }
     }
 
-    var hasLogin: Bool { if case .password = door { true } else { false } }
-    var hasSharedPassword: Bool { if case .password(_?) = door { true } else { false } }
+    var hasLogin: Bool { if case .logins = door { true } else { false } }
 
     mutating func judge(_ caller: DashboardCaller, at now: Duration = .zero) -> Verdict {
-        guard proof?.isSame(as: caller.proof ?? "") ?? true else {
+        guard proxies?.contains(caller.peer) ?? true else {
+            return .refused(
+                "the dashboard answers only its reverse proxy. If that is \(caller.peer), run "
+                    + "`swarmctl dashboard enable` again, with --trusted-proxy \(caller.peer)")
+        }
+        // Digests are compared in constant time.
+        guard proof == nil || proof == SHA256.hash(data: Array((caller.proof ?? "").utf8)) else {
             return .refused("the dashboard answers only by HTTPS, through the reverse proxy")
         }
         guard let host = caller.host, let name = DashboardGuard.name(in: host), isOwn(name) else {
-            return .refused(
-                "use an IP address or localhost in the URL, or a name that `swarmctl dashboard --host-name` allows: "
-                    + "other host names are refused, as others may control them")
+            return .refused("this host name is refused, as others may control it. " + nameAdvice)
         }
         // With a password login, static files are public, so that links from other sites can open the login page.
         if hasLogin, caller.wish == .file { return .admitted }
@@ -127,12 +136,10 @@ package struct DashboardGuard {
         guard caller.site.map({ ["same-origin", "none"].contains($0) }) ?? true,
             caller.origin.map({ isOwn(origin: $0, host: host, name: name) }) ?? !caller.isChange
         else {
-            return .refused(
-                "requests from other web pages are refused. A reverse proxy must pass on the Host header with its "
-                    + "port, and `swarmctl dashboard --host-name` must allow the name or address in it")
+            return .refused("requests from other web pages are refused. " + nameAdvice)
         }
         switch door {
-        case .password: return caller.wish == .login || use(caller, at: now) ? .admitted : .isOut
+        case .logins: return caller.wish == .login || use(caller, at: now) ? .admitted : .isOut
         case .link(let token?, let session) where !caller.isChange && caller.token == token:
             door = .link(token: nil, session: session)
             return .enters(cookie: text(ofCookie: session, for: caller))
@@ -161,50 +168,26 @@ package struct DashboardGuard {
         return shown(by: caller).contains(session) ? DashboardSessions.Entry(session: session, end: now) : nil
     }
 
-    /// - Parameter session: the new session ID. It must be unguessable, and never come from the browser.
-    mutating func logIn(
-        _ given: String, _ caller: DashboardCaller, session: String, at now: Duration
-    ) -> Login {
-        guard case .password(let password?) = door else { return .isWrong }
-        let client = LoginRateLimiter.client(at: caller.address)
-        if let wait = pace.wait(of: client, at: now) { return .wait(seconds: wait) }
-        guard password.isSame(as: given) else {
-            pace.noteWrong(client, at: now)
-            return .isWrong
-        }
-        logOut(caller)
-        sessions.open(session + caller.pageKey, at: now)
-        return .enters(cookie: text(ofCookie: session, for: caller))
-    }
-
-    /// Decides whether the daemon is asked about a ticket. Wrong tickets count as wrong passwords.
-    ///
-    /// - Returns: the refusal; nil if it is asked.
-    mutating func refusal(ofTicketFrom caller: DashboardCaller, at now: Duration) -> Login? {
-        guard hasLogin else { return .isWrong }
-        return pace.wait(of: LoginRateLimiter.client(at: caller.address), at: now).map { .wait(seconds: $0) }
-    }
-
     /// The daemon limits each user's sessions, and counts expired ones until they are closed.
     mutating func closeEndedSessions(at now: Duration) { sessions.closeEnded(at: now) }
 
-    mutating func noteWrongTicket(from caller: DashboardCaller, at now: Duration) {
-        pace.noteWrong(LoginRateLimiter.client(at: caller.address), at: now)
-    }
-
-    /// Logs in a user whose proof the daemon has accepted.
-    mutating func logIn(at seat: DashboardSeat, _ caller: DashboardCaller, session: String, at now: Duration) -> Login {
-        logOut(caller)
-        sessions.open(session + caller.pageKey, seat: seat, endsWhenIdle: seat.session?.browser != nil, at: now)
-        return .enters(cookie: text(ofCookie: session, for: caller))
+    /// Gives a seat to a session that the daemon has accepted.
+    mutating func admit(_ session: String, to seat: DashboardSeat?, at now: Duration) {
+        sessions.open(session, seat: seat, at: now)
     }
 
     mutating func logOut(_ caller: DashboardCaller) {
         for session in claimed(by: caller) { sessions.close(session) }
     }
 
-    private func claimed(by caller: DashboardCaller) -> [String] {
-        shown(by: caller).flatMap { [$0 + caller.pageKey, $0] }
+    /// The secrets of the sessions that the caller may have.
+    func claimed(by caller: DashboardCaller) -> [String] {
+        shown(by: caller).flatMap { caller.pageKey.isEmpty ? [$0] : [$0 + caller.pageKey, $0] }
+    }
+
+    /// - Parameter value: must be unguessable, and never come from the browser.
+    func cookie(ofSession value: String, stays: Bool, for caller: DashboardCaller) -> String {
+        text(ofCookie: value, for: caller) + (stays ? "; Max-Age=\(DashboardLimits.staySeconds)" : "")
     }
 
     /// The prefix keeps pages without TLS from setting the cookie (RFC 6265bis §4.1.3).

@@ -6,14 +6,16 @@ import SwarmClient
 /// The requests of the page's users and logins, below `/people`.
 enum DashboardPeople: Hashable {
     case list, account
-    case add(Wish), reset(String), remove(String)
-    case changeLogin(AccessJSON.LoginChange)
+    case add(Wish), reset(Wish), remove(String)
+    case sessions, endSession(String)
 
     struct Wish: Codable, Hashable {
         var name: String
         var admin: Bool?
         var deploy: [String]?
         var view: [String]?
+        /// The caller's own, for whatever hands out an administrator's rights.
+        var password: String?
     }
 
     private struct Account: Codable {
@@ -36,11 +38,10 @@ enum DashboardPeople: Hashable {
         case ("GET", [], _): self = .list
         case ("GET", ["account"], _): self = .account
         case ("POST", ["add"], let wish?): self = .add(wish)
-        case ("POST", ["reset"], let wish?): self = .reset(wish.name)
+        case ("POST", ["reset"], let wish?) where !wish.name.contains("/"): self = .reset(wish)
         case ("POST", ["remove"], let wish?) where !wish.name.contains("/"): self = .remove(wish.name)
-        case ("POST", ["account"], _):
-            guard let change = try? DockerJSON.decode(AccessJSON.LoginChange.self, from: body) else { return nil }
-            self = .changeLogin(change)
+        case ("GET", ["sessions"], _): self = .sessions
+        case ("POST", _, _) where words.dropLast() == ["sessions"]: self = .endSession(words[1])
         default: return nil
         }
     }
@@ -52,16 +53,21 @@ enum DashboardPeople: Hashable {
         case .list: return try .json(try await engine.get(["users"], as: [AccessJSON.User].self))
         case .account:
             let identity = try await engine.get(["whoami"], as: AccessJSON.Identity.self)
-            let asksPassword = seat.session != nil || seat.checkSharedPassword != nil
+            let asksPassword = seat.session != nil
             return try .json(Account(identity: identity, asksPassword: asksPassword))
         case .add(let wish):
+            if wish.admin == true { try await seat.recheck(wish.password ?? "") }
             (change.Admin, change.AddDeploy, change.AddView) = (wish.admin, wish.deploy, wish.view)
             return try await DashboardPeople.invite(wish.name, change, "create", engine)
-        case .reset(let name):
+        case .reset(let wish):
+            if try await engine.get(["users", wish.name], as: AccessJSON.User.self).Admin {
+                try await seat.recheck(wish.password ?? "")
+            }
             change.RemoveLogin = true
-            return try await DashboardPeople.invite(name, change, "update", engine)
+            return try await DashboardPeople.invite(wish.name, change, "update", engine)
         case .remove(let name): try await engine.send("DELETE", ["users", name])
-        case .changeLogin(let change): try await engine.send("POST", ["whoami", "login"], [], change)
+        case .sessions: return try .json(try await engine.get(["whoami", "sessions"], as: [AccessJSON.Session].self))
+        case .endSession(let id): try await engine.send("DELETE", ["whoami", "sessions", id])
         }
         return try .json([String]())
     }
@@ -81,7 +87,6 @@ enum DashboardPeople: Hashable {
 extension DashboardSeat {
     /// Checks the password of this seat's login again, before something that a borrowed browser must not do.
     func recheck(_ password: String) async throws {
-        try checkSharedPassword?(password)
         guard session != nil else { return }
         try await engine.send("POST", ["whoami", "login"], [], AccessJSON.LoginChange(Password: password))
     }

@@ -1,3 +1,4 @@
+import AccessSchema
 import DashboardPage
 import DockerSchema
 import Operations
@@ -25,8 +26,8 @@ enum DashboardRoute: Hashable {
     case outdated(stack: String, asks: Bool)
     case change(DashboardChange)
     case people(DashboardPeople), setup(DashboardSetup), editor(DashboardEditor), apps(DashboardApps)
-    case logIn(password: String), redeem(ticket: String), logOut
-    case logInAs(name: String, password: String, code: String?)
+    case logInAs(name: String, password: String, code: String?, stays: Bool), logOut
+    case changeLogin(AccessJSON.LoginChange)
     /// The user of a one-time link, and the choice of a password with it.
     case greet(link: String), welcome(link: String, password: String)
     /// Which logins the page offers.
@@ -34,16 +35,15 @@ enum DashboardRoute: Hashable {
 
     private struct Login: Codable {
         var password: String?
-        var ticket: String?
+        var stays: Bool?
         var name: String?
         var code: String?
         var link: String?
 
         var route: DashboardRoute? {
-            if let ticket { return .redeem(ticket: ticket) }
             if let link { return password.map { .welcome(link: link, password: $0) } ?? .greet(link: link) }
-            guard let password else { return nil }
-            return name.map { .logInAs(name: $0, password: password, code: code) } ?? .logIn(password: password)
+            guard let name, let password else { return nil }
+            return .logInAs(name: name, password: password, code: code, stays: stays == true)
         }
     }
 
@@ -69,6 +69,8 @@ enum DashboardRoute: Hashable {
         let rest = Array(words.dropFirst())
         let route: DashboardRoute? =
             switch (method, words[0]) {
+            case ("POST", "people") where rest == ["account"]:
+                (try? DockerJSON.decode(AccessJSON.LoginChange.self, from: body)).map { .changeLogin($0) }
             case (_, "people"): DashboardPeople(method, rest, query, body).map { .people($0) }
             case (_, "setup"): DashboardSetup(method, rest, query, body).map { .setup($0) }
             case (_, "editor"): DashboardEditor(method, rest, query, body).map { .editor($0) }
@@ -157,7 +159,7 @@ enum DashboardRoute: Hashable {
     var wish: DashboardCaller.Wish {
         switch self {
         case .file: .file
-        case .logIn, .redeem, .logInAs, .greet, .welcome, .logins: .login
+        case .logOut, .logInAs, .greet, .welcome, .logins: .login
         case .shell: .shell
         default: .cluster
         }

@@ -14,12 +14,12 @@ import Synchronization
 
 /// The dashboard's HTTP server.
 package final class DashboardServer: Sendable {
-    /// Serves the browsers that came by the link or with the shared password; nil if there is neither.
+    /// Serves the browser that came by the link; nil if there is no link.
     private let own: DashboardSeat?
-    private let loginSocket: String?
     /// Nil if the dashboard was not enabled, but started by its user.
-    private let isBehindDoor: Bool?
-    private let access: Mutex<DashboardGuard>
+    let loginSocket: String?
+    private let proxies: DashboardProxies
+    let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let shells = DashboardShells()
     private let start = ContinuousClock.now
@@ -29,7 +29,8 @@ package final class DashboardServer: Sendable {
     /// Creates a server that is opened by a one-time link, in one browser.
     package init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
         own = DashboardSeat(engine)
-        (loginSocket, isBehindDoor) = (nil, nil)
+        loginSocket = nil
+        proxies = .onThisMachine
         self.certificate = certificate
         let token = DashboardGuard.secret()
         link = "/?token=\(token)"
@@ -39,27 +40,12 @@ package final class DashboardServer: Sendable {
                 hostNames: hostNames, isSecure: certificate != nil))
     }
 
-    /// Creates a server at which any number of browsers log in, with the shared password or as themselves.
-    ///
-    /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
-    package init(
-        _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
-        certificate: DashboardCertificate? = nil
-    ) {
-        let own = DashboardSeat(engine, password: password)
-        (self.own, loginSocket, isBehindDoor) = (own, own.loginSocket, nil)
-        self.certificate = certificate
-        link = "/"
-        access = Mutex(
-            DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))
-    }
-
     /// Creates a server without rights of its own, at which people log in as themselves.
     package init(_ served: ServedDashboard, loginSocket: String) throws {
         own = nil
         self.loginSocket = loginSocket
-        isBehindDoor = !served.host.isEmpty
-        certificate = served.host.isEmpty ? try DashboardCertificate(served) : nil
+        proxies = DashboardProxies(served)
+        certificate = served.speaksTLS ? try DashboardCertificate(served) : nil
         link = "/"
         access = Mutex(try DashboardGuard(served))
     }
@@ -82,6 +68,7 @@ package final class DashboardServer: Sendable {
         var servers: [any Channel] = []
         for socket in sockets { servers.append(try await bootstrap.withBoundSocket(socket).get()) }
         onListening()
+        async let _: Void = reportUse()
         try await serve(servers)
     }
 
@@ -113,7 +100,7 @@ package final class DashboardServer: Sendable {
 
     /// Only those who are logged in can make the dashboard hold a large request.
     func bodyLimit(of request: DashboardRequest) -> Int {
-        let caller = DashboardCaller(request, token: nil, wish: .cluster, isBehindDoor: isBehindDoor)
+        let caller = DashboardCaller(request, token: nil, wish: .cluster, proxies: proxies)
         return access.withLock { $0.isIn(caller, at: now) }
             ? DashboardLimits.draftBytes : DashboardLimits.requestBytes
     }
@@ -126,7 +113,7 @@ package final class DashboardServer: Sendable {
         let isHead = request.head.method == .HEAD
         let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
         var caller = DashboardCaller(
-            request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster, isBehindDoor: isBehindDoor)
+            request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster, proxies: proxies)
         // A WebSocket takes no headers.
         if caller.wish == .shell { caller.pageKey = query["key"] ?? "" }
         return await answer(route, caller)
@@ -135,7 +122,10 @@ package final class DashboardServer: Sendable {
     private func answer(_ route: DashboardRoute?, _ caller: DashboardCaller) async -> DashboardAnswer {
         switch access.withLock({ $0.judge(caller, at: now) }) {
         case .refused(let reason): return .text(reason, .forbidden)
-        case .isOut: return .text("log in first", .unauthorized)
+        case .isOut:
+            do {
+                guard try await resumeSession(of: caller) else { return .text("log in first", .unauthorized) }
+            } catch { return .text(CommandFailure.text(of: error), .serviceUnavailable) }
         case .enters(let cookie):
             // Redirect to remove the token from the address bar.
             var answer = DashboardAnswer.text("", .seeOther)
@@ -147,13 +137,12 @@ package final class DashboardServer: Sendable {
         do {
             switch route {
             case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
-            case .logIn(let password): return logIn(password, caller)
-            case .redeem(let ticket): return await redeem(ticket, caller)
-            case .logins: return try .json(["hasSharedPassword": access.withLock { $0.hasSharedPassword }])
-            case .logInAs(let name, let password, let code):
+            case .logOut: return await logOut(caller)
+            case .logins: return try .json([String: String]())
+            case .logInAs(let name, let password, let code, let stays):
                 let browser = access.withLock { $0.knownBrowser(of: caller) }
                 return try await logIn(
-                    with: .password(name: name, password: password, code: code, browser: browser), caller)
+                    with: .password(name: name, password: password, code: code, browser: browser), stays: stays, caller)
             case .greet(let link):
                 return try .json(["name": try await UserSession.user(ofLink: link, at: try socketForLogins())])
             case .welcome(let link, let password):
@@ -170,7 +159,7 @@ package final class DashboardServer: Sendable {
             answer.goesOn = { !seat.hasEnded && self.access.withLock { $0.use(caller, at: self.now) } }
             return answer
         } catch let refusal as LoginRefusal {
-            return answer(refusal)
+            return DashboardAnswer(refusal)
         } catch {
             let status = (error as? CommandFailure)?.dashboardStatus ?? 502
             // A 401 comes from a registry, and must not look like the dashboard's own.
@@ -178,14 +167,14 @@ package final class DashboardServer: Sendable {
         }
     }
 
-    private var now: Duration { ContinuousClock.now - start }
+    var now: Duration { ContinuousClock.now - start }
 
     private func answer(
         _ route: DashboardRoute, _ caller: DashboardCaller, at seat: DashboardSeat
     ) async throws -> DashboardAnswer {
         let (engine, look) = (seat.engine, seat.look)
         switch route {
-        case .file, .logIn, .redeem, .logInAs, .greet, .welcome, .logins:
+        case .file, .logOut, .logInAs, .greet, .welcome, .logins:
             preconditionFailure("\(route.wish) needs no session")
         case .cluster:
             var picture = try await look.picture()
@@ -236,79 +225,7 @@ package final class DashboardServer: Sendable {
         case .setup(let request): return try await request.answer(at: seat)
         case .editor(let request): return try await request.answer(at: seat)
         case .apps(let request): return try await request.answer(at: seat)
-        case .logOut:
-            access.withLock { $0.logOut(caller) }
-            var answer = DashboardAnswer.text("", .ok)
-            if access.withLock({ $0.hasLogin }) {
-                answer.fields = [("Set-Cookie", access.withLock { $0.expiredCookie(for: caller) })]
-            }
-            return answer
-        }
-    }
-
-    private func logIn(_ password: String, _ caller: DashboardCaller) -> DashboardAnswer {
-        answer(access.withLock { $0.logIn(password, caller, session: DashboardGuard.secret(), at: now) }, caller)
-    }
-
-    private func redeem(_ ticket: String, _ caller: DashboardCaller) async -> DashboardAnswer {
-        if let refusal = access.withLock({ $0.refusal(ofTicketFrom: caller, at: now) }) {
-            return answer(refusal, caller)
-        }
-        do { return try await logIn(with: .ticket(ticket), caller) } catch {
-            access.withLock { $0.noteWrongTicket(from: caller, at: now) }
-            Console.error("no login by ticket from \(caller.address): \(CommandFailure.text(of: error))")
-            return .text(CommandFailure.text(of: error), .forbidden)
-        }
-    }
-
-    private func socketForLogins() throws -> String {
-        guard let loginSocket else {
-            throw CommandFailure(
-                "tickets and names work only at a dashboard that runs on a manager: log in with the password")
-        }
-        return loginSocket
-    }
-
-    /// The daemon checks the proof, and limits the guesses at passwords.
-    private func logIn(with proof: UserSession.Proof, _ caller: DashboardCaller) async throws -> DashboardAnswer {
-        access.withLock { $0.closeEndedSessions(at: now) }
-        let session = try await UserSession.open(proof, from: caller.address, at: try socketForLogins())
-        let seat = DashboardSeat(session.engine, session: session)
-        let login = access.withLock { $0.logIn(at: seat, caller, session: DashboardGuard.secret(), at: now) }
-        var answer = answer(login, caller, user: session.user)
-        if let token = session.browser {
-            answer.fields.append(("Set-Cookie", access.withLock { $0.cookie(ofKnownBrowser: token, for: caller) }))
-        }
-        return answer
-    }
-
-    private func answer(_ refusal: LoginRefusal) -> DashboardAnswer {
-        var answer = DashboardAnswer.text(refusal.message, .forbidden)
-        switch refusal.kind {
-        case .refused: break
-        case .needsCode: answer.status = .preconditionRequired
-        case .wait(let seconds): (answer.status, answer.fields) = (.tooManyRequests, [("Retry-After", "\(seconds)")])
-        }
-        return answer
-    }
-
-    private func answer(_ login: DashboardGuard.Login, _ caller: DashboardCaller, user: String? = nil)
-        -> DashboardAnswer
-    {
-        switch login {
-        case .enters(let cookie):
-            Console.error("login \(user.map { "of \($0) " } ?? "")from \(caller.address)")
-            var answer = DashboardAnswer.text("", .ok)
-            answer.fields = [("Set-Cookie", cookie)]
-            return answer
-        case .isWrong:
-            Console.error("wrong password from \(caller.address)")
-            return .text("wrong password", .forbidden)
-        case .wait(let seconds):
-            var answer = DashboardAnswer.text(
-                "too many wrong passwords: try again in \(seconds) s", .tooManyRequests)
-            answer.fields = [("Retry-After", "\(seconds)")]
-            return answer
+        case .changeLogin(let change): return try await changeLogin(change, caller, at: seat)
         }
     }
 }
@@ -328,7 +245,7 @@ extension DashboardAnswer {
 }
 
 extension DashboardCaller {
-    fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish, isBehindDoor: Bool?) {
+    fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish, proxies: DashboardProxies) {
         let head = request.head
         isChange = wish == .shell || head.method != .GET && head.method != .HEAD
         let hosts = head.headers["host"]
@@ -343,9 +260,11 @@ extension DashboardCaller {
         self.token = token
         self.wish = wish
         address = request.address
+        peer = request.address
+        client = BrowserName.of(userAgent: head.headers.first(name: "user-agent") ?? "")
         if head.headers["x-forwarded-proto"] == ["https"] { proof = head.headers[ServedDashboard.proofHeader].last }
-        // The front door, or a reverse proxy on this machine, appends the address of its own client last.
-        if isBehindDoor ?? DashboardAddress.isLocal(address),
+        // A reverse proxy appends the address of its own client last.
+        if proxies.contains(peer),
             let client = head.headers[canonicalForm: "x-forwarded-for"].last,
             AddressText.isValid(String(client))
         {

@@ -18,11 +18,14 @@ package enum DashboardLimits {
     static let repositories = 500
     /// Entries of the audit log on a stack's page.
     static let auditEntries = 20
-    /// Concurrent sessions. A new one evicts the oldest.
+    /// Concurrent seats, and how long one lasts: at most, and without a request. A visible page keeps asking.
     static let sessions = 100
     static let sessionSeconds: Int64 = 24 * 3600
-    /// A login with a personal password ends after this time without a request. A visible page keeps asking.
     static let idleSeconds: Int64 = 3600
+    /// Interval at which the daemon is told which sessions are in use.
+    static let useReportSeconds = 60
+    /// Lifetime of the cookie of a browser that stays logged in.
+    static let staySeconds = 30 * 24 * 3600
     /// Lifetime of the cookie that marks a browser as known.
     static let knownBrowserSeconds = 365 * 24 * 3600
     /// Timeout for a manager to serve a dashboard that was just enabled.
@@ -48,14 +51,6 @@ package enum DashboardLimits {
     static let socketUnansweredPings = 6
     /// Timeout for the browser's answer to a close frame.
     static let socketCloseSeconds: Int64 = 30
-    /// Minimum password length: the password gives control of the cluster.
-    static let passwordCharacters = 12
-    /// Rate limit for wrong passwords: the burst, then the seconds per attempt. First per client, then for all clients
-    /// together.
-    static let guesses: Int64 = 5
-    static let guessSeconds: Int64 = 10
-    static let guessesOfAll: Int64 = 50
-    static let guessOfAllSeconds: Int64 = 1
     /// Interval at which the dashboard's certificate files are checked.
     static let certificateSeconds = 60
     package static let certificateBytes = 1 << 20

@@ -29,24 +29,15 @@ struct DashboardOpen: ClusterCommand {
             Prints a link that works once, in one browser. It needs neither a user nor the reverse proxy. \
             To serve the dashboard for good, see `swarmctl dashboard enable --help`; `swarmctl dashboard disable` ends that.
 
-            With --password-file, people log in instead, in any number of browsers: with that password, or as themselves. \
-            The systemd service swarm-dashboard runs it like this, with the options in /etc/swarm/dashboard.conf.
-
             EXAMPLES
               swarmctl dashboard
               # from another machine:
               ssh -t -L 8000:127.0.0.1:8000 root@manager \\
                 swarmctl dashboard --listen 127.0.0.1:8000
-              # at https://manager:8443:
-              swarmctl dashboard --listen 0.0.0.0:8443 --host-name manager \\
-                --password-file password --tls-cert cert.pem --tls-key key.pem
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Option(help: "Address to listen on: ADDRESS:PORT, where port 0 means a free one") var listen = "127.0.0.1:0"
-    @Option(
-        help: ArgumentHelp("Let people log in with the password in this file, in place of a link", valueName: "file"))
-    var passwordFile: String?
     @Option(
         name: .customLong("host-name"),
         help: ArgumentHelp(
@@ -65,30 +56,12 @@ struct DashboardOpen: ClusterCommand {
         }
         let security = try tls.read()
         if !place.isLocal, security == nil {
-            guard passwordFile == nil else {
-                throw CommandFailure(
-                    """
-                    passwords would cross the network to \(listen) unencrypted. Use one of these:
-                      --tls-cert FILE --tls-key FILE
-                      --listen 127.0.0.1:PORT --host-name NAME, behind a reverse proxy on this machine that browsers call NAME
-                    """)
-            }
             Console.error(
                 "WARNING: traffic to \(listen) is not encrypted: anyone who intercepts it can use the dashboard")
         }
-        let server: DashboardServer
-        if let passwordFile {
-            // Other dashboards on this machine may also use port 0, so the cookie name must be random.
-            let name = place.port == 0 ? String(DashboardGuard.secret().prefix(8)) : "\(place.port)"
-            // The daemon is not contacted here, because it may not be up yet. The page reports that.
-            server = DashboardServer(
-                engine, name: name, password: try DashboardPassword(file: passwordFile), hostNames: hostNames,
-                certificate: security)
-        } else {
-            // Fail now, rather than in the browser, if the daemon is unreachable or not a manager.
-            _ = try await engine.get(["nodes"], as: [Docker.Node].self)
-            server = DashboardServer(engine, hostNames: hostNames, certificate: security)
-        }
+        // Fail now, rather than in the browser, if the daemon is unreachable or not a manager.
+        _ = try await engine.get(["nodes"], as: [Docker.Node].self)
+        let server = DashboardServer(engine, hostNames: hostNames, certificate: security)
         try await server.run(place.host, port: place.port) { port in
             let host = place.isAny ? hostNames.first ?? place.shownHost : place.shownHost
             Console.line(

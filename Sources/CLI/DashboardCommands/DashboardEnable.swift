@@ -15,20 +15,40 @@ package struct DashboardEnable: ClusterCommand {
     package static let configuration = CommandConfiguration(
         commandName: "enable", abstract: "Serve the dashboard for good, and print a link to choose a password",
         discussion: """
-            With a host name, the reverse proxy serves it, and orders its certificate. Otherwise each manager \
-            serves it at a port, with a self-signed certificate. Running the command again replaces these settings. \
-            The link is printed as long as no administrator has a password.
+            With --host, the cluster's reverse proxy serves the dashboard, and orders its certificate. With --host-name, \
+            a reverse proxy of your own serves it by HTTPS, and the managers answer only that proxy, by plain HTTP unless \
+            you give a certificate. With neither, each manager serves it at a port, with a self-signed certificate.
+
+            Running the command again replaces these settings. The link is printed as long as no administrator has a password.
 
             EXAMPLES
               swarmctl dashboard enable --host swarm.example.com
               swarmctl dashboard enable --port 9443 --user ada
+              # behind your own proxy on the manager:
+              swarmctl dashboard enable --listen 127.0.0.1:8000 \\
+                --host-name swarm.example.com
+              # behind one in a container, or on another machine:
+              swarmctl dashboard enable --listen 0.0.0.0:8000 \\
+                --host-name swarm.example.com --trusted-proxy 192.168.1.5
             """)
 
     @OptionGroup package var connection: ConnectionOptions
     @Option(
-        help: ArgumentHelp("Host name that the reverse proxy serves; --host NAME means the same", valueName: "name"))
+        help: ArgumentHelp(
+            "Host name that the cluster's reverse proxy serves; --host NAME means the same", valueName: "name"))
     var httpHost: String?
     @Option(help: "Port of the managers, without a host name (default: \(ServedDashboard.usualPort))") var port: UInt16?
+    @Option(help: ArgumentHelp("Like --port, but at one IP address", valueName: "address:port")) var listen: String?
+    @Option(
+        name: .customLong("host-name"),
+        help: ArgumentHelp("What browsers call your own reverse proxy; repeatable", valueName: "name[:port]"))
+    var hostNames: [String] = []
+    @Option(
+        name: .customLong("trusted-proxy"),
+        help: ArgumentHelp(
+            "Address or subnet from which that proxy connects; repeatable (default: this machine, if --listen is 127.0.0.1)",
+            valueName: "subnet"))
+    var trustedProxies: [String] = []
     @Option(help: ArgumentHelp("Administrator who gets the link (default: admin)", valueName: "name")) var user: String?
     @OptionGroup var tls: DashboardTLSOptions
 
@@ -39,6 +59,11 @@ package struct DashboardEnable: ClusterCommand {
             throw ValidationError(
                 "--host and --port cannot be used together: a host name has the reverse proxy's ports")
         }
+        guard let listen else { return }
+        if port != nil { throw ValidationError("--listen and --port cannot be used together: --listen has the port") }
+        if DashboardAddress(listen) == nil {
+            throw ValidationError("--listen \"\(listen)\" is not ADDRESS:PORT, such as 127.0.0.1:8000")
+        }
     }
 
     package func run(_ engine: EngineClient) async throws {
@@ -48,6 +73,7 @@ package struct DashboardEnable: ClusterCommand {
         let pair = try own ?? DashboardCertificate.selfSigned(host: host?.description)
         (wish.Host, wish.Port, wish.IsOwnCertificate) = (host?.description, port, own != nil)
         (wish.Certificate, wish.Key) = (pair.certificate, pair.key)
+        try await addProxy(to: &wish, engine)
         let invitation = try await invitation(engine)
         var (door, planned) = (FrontDoor(), ServedDashboard())
         (planned.host, planned.isOwnCertificate) = (wish.Host ?? "", own != nil)
@@ -57,7 +83,16 @@ package struct DashboardEnable: ClusterCommand {
         let served = try await awaitStart(engine)
         if let site = door.dashboardSite { await engine.reportRoutes(of: [site], isQuiet: true) }
         let routes = try await engine.doorReport().status.Routes
-        if own == nil, !routes.contains(where: { $0.Service == ServedDashboard.name && $0.Certificate.Kind == .acme }) {
+        if let proxies = served.TrustedProxies {
+            let listened = served.ListenAddress ?? "0.0.0.0"
+            let address = listened == "0.0.0.0" ? "MANAGER" : PublishedPortText.host(listened)
+            Console.error(
+                "Point your reverse proxy at \(own == nil ? "http" : "https")://\(address):\(served.Port ?? 0), which "
+                    + "answers only \(proxies.joined(separator: ", ")). The proxy must serve HTTPS, pass on WebSockets, and "
+                    + "set X-Forwarded-For.")
+        } else if own == nil,
+            !routes.contains(where: { $0.Service == ServedDashboard.name && $0.Certificate.Kind == .acme })
+        {
             Console.error(
                 "Browsers warn of its self-signed certificate. Accept it if it has the SHA-256 fingerprint\n"
                     + (try DashboardCertificate.fingerprint(of: served.Certificate ?? "")))
@@ -74,6 +109,25 @@ package struct DashboardEnable: ClusterCommand {
         Console.line("The dashboard is at \(address). To choose the password of \(invitation.name), open this link:")
         Console.line("\n    \(link)\n")
         Console.error("The link works once, within \(AccessJSON.UserChange.usualSeconds / 3600) hours.")
+    }
+
+    /// Adds where the managers listen, and for which reverse proxy of the user's.
+    private func addProxy(to wish: inout Docker.DashboardSettings, _ engine: EngineClient) async throws {
+        if listen == nil, hostNames.isEmpty, trustedProxies.isEmpty { return }
+        // For 0.9.0: its managers would ignore these settings, and serve every client.
+        let versions = try await engine.get(["nodes"], as: [Docker.Node].self)
+            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }
+        guard versions.allSatisfy({ $0 >= StateFormat.since }) else {
+            throw CommandFailure(
+                "--listen, --host-name and --trusted-proxy need \(StateFormat.since) on all nodes: finish the upgrade first"
+            )
+        }
+        if let place = listen.flatMap({ DashboardAddress($0) }) {
+            wish.ListenAddress = place.host
+            wish.Port = UInt16(place.port)
+        }
+        wish.HostNames = hostNames
+        wish.TrustedProxies = trustedProxies
     }
 
     /// The user who gets a link, and whether to `create` or `update` it; nil if an administrator can log in already.
@@ -121,8 +175,7 @@ struct DashboardDisable: ClusterCommand {
 
     func run(_ engine: EngineClient) async throws {
         guard let address = try await engine.dashboardURL() else {
-            return Console.error(
-                "The dashboard is not enabled. For its systemd service, use `systemctl disable --now swarm-dashboard`.")
+            return Console.error("The dashboard is not enabled.")
         }
         try await engine.setDashboard(Docker.DashboardSettings(Enabled: false))
         Console.line("The dashboard at \(address) is disabled.")

@@ -4,26 +4,30 @@ public import Primitives
 
 /// The rights that a user had when a connection began. The connection lasts only while they hold.
 public struct Grant: Hashable, Sendable {
-    /// A session that began with a password.
+    /// A browser's login.
     public struct Session: Hashable, Sendable {
-        /// Random, and not 0.
+        /// That of the ``LoginSession``.
         public let id: UInt64
-        /// That of the ``PersonalLogin`` at the beginning.
-        public let stamp: UInt64
+        // For 0.9.0: no session is stored until the cluster is upgraded.
+        /// Nil for a stored session. Otherwise that of the ``PersonalLogin`` at the beginning.
+        public let stamp: UInt64?
 
-        public init(id: UInt64, stamp: UInt64) {
+        public init(id: UInt64, stamp: UInt64? = nil) {
             self.id = id
             self.stamp = stamp
+        }
+
+        fileprivate func isOpen(for user: User, at now: Timestamp) -> Bool {
+            guard let stamp else { return user.sessions.contains { $0.id == id && $0.isOpen(at: now) } }
+            return user.login?.stamp == stamp || user.login?.changedBy == id
         }
     }
 
     public let user: UserID
     public let name: String
     public let rights: Rights
-    /// Digest of the key that proved the identity; empty for a ticket that an administrator requested.
+    /// Digest of the key that proved the identity; empty for a browser.
     public let key: [UInt8]
-    /// A dashboard's session gets no ticket, with which it could last for ever.
-    public var isOfDashboard = false
     public var session: Session?
 
     /// - Throws: ``Failure`` `unauthenticated` if the user has expired or lacks the key.
@@ -67,8 +71,8 @@ public struct Grant: Hashable, Sendable {
         guard key.isEmpty || current.keys.contains(where: { $0.digest == key }) else {
             throw Failure(.unauthenticated, "this key of the user \(name) was removed")
         }
-        if let session, current.login?.stamp != session.stamp, current.login?.changedBy != session.id {
-            throw Failure(.unauthenticated, "the login of the user \(name) was changed or reset: log in again")
+        guard session?.isOpen(for: current, at: now) ?? true else {
+            throw Failure(.unauthenticated, "this session of the user \(name) has ended: log in again")
         }
         guard current.rights == rights else {
             throw Failure(.unauthenticated, "the rights of the user \(name) have changed: connect again")

@@ -97,13 +97,19 @@ final class DashboardKeeper: Sendable {
         let port = wish.address == nil ? wish.dashboard.port : ServedDashboard.innerPort
         do {
             if wish.address != nil { try NodeNetwork.enterNamespace(runFolder: "\(settings.run)/network") }
+            switch IPAddress(wish.dashboard.listenAddress) {
+            case .v4(let own)?: return [SharedDescriptor(try InternetSocket.listenTCP(own.description, port: port))]
+            case .v6(let own)?: return [SharedDescriptor(try IPv6Socket.listenTCP(own, port: port))]
+            case nil: break
+            }
             let host = wish.address?.description ?? "0.0.0.0"
             let socket = SharedDescriptor(try InternetSocket.listenTCP(host, port: port))
             guard wish.address == nil, File.exists("/proc/net/if_inet6") else { return [socket] }
             return [socket, SharedDescriptor(try IPv6Socket.listenTCP(IPv6Address(high: 0, low: 0), port: port))]
         } catch {
             let reason = PortOwner.of(port).map { "it is in use by \($0)" } ?? "\(error)"
-            throw Failure(.unavailable, "cannot listen on port \(port): \(reason)")
+            let address = wish.dashboard.listenAddress.isEmpty ? "" : " of \(wish.dashboard.listenAddress)"
+            throw Failure(.unavailable, "cannot listen on port \(port)\(address): \(reason)")
         }
     }
 

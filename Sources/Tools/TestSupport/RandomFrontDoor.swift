@@ -20,6 +20,9 @@ extension RandomObjects {
         var dashboard = ServedDashboard()
         for field in [\ServedDashboard.host, \.certificate, \.key, \.proof] { dashboard[keyPath: field] = text() }
         (dashboard.port, dashboard.isOwnCertificate) = (number(), flag())
+        dashboard.listenAddress = text()
+        dashboard.hostNames = texts()
+        dashboard.trustedProxies = texts()
         door.dashboard = dashboard
         return door
     }

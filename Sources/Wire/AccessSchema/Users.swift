@@ -93,6 +93,23 @@ extension AccessJSON {
         /// True or absent.
         public var HasPassword: Bool?
         public var HasSecondFactor: Bool?
+        /// With a second factor: the unused recovery codes, and the wrong codes in a row.
+        public var RecoveryCodes: Int?
+        public var WrongCodes: UInt64?
+
+        public init() {}
+    }
+
+    /// An element of `GET /whoami/sessions`: a browser that is logged in.
+    public struct Session: Codable, Hashable, Sendable {
+        public var ID = ""
+        public var BeganAt = ""
+        public var UsedAt = ""
+        public var ExpiresAt = ""
+        public var Address = ""
+        public var Client = ""
+        /// Whether the request has come from this session.
+        public var IsCurrent = false
 
         public init() {}
     }
@@ -109,21 +126,22 @@ extension AccessJSON {
         public var NewPassword: String?
         /// The key of a new second factor in hexadecimal, or empty to remove the present one.
         public var FactorKey: String?
-        /// A code of the new factor, or of the one to remove.
+        /// True replaces the recovery codes.
+        public var NewRecoveryCodes: Bool?
+        /// A code of the present second factor, which every change needs; or else of the new one.
         public var Code: String?
 
         public init(Password: String) { self.Password = Password }
     }
 
-    /// Opens one session at a manager's dashboard.
-    public struct Ticket: Codable, Hashable, Sendable {
-        public var Ticket: String
-        public var ExpiresAt: String
+    /// The answer to `POST /whoami/login`.
+    public struct ChangedLogin: Codable, Hashable, Sendable {
+        /// The cluster stores only their digests.
+        public var RecoveryCodes: [String]?
+        /// Replaces the token of ``LoginAnswer/Browser``, because a new password ends all of those.
+        public var Browser: String?
 
-        public init(Ticket: String, ExpiresAt: String) {
-            self.Ticket = Ticket
-            self.ExpiresAt = ExpiresAt
-        }
+        public init() {}
     }
 
     /// The body of `POST /enrolment`.
@@ -156,7 +174,6 @@ extension AccessJSON {
     public struct LoginRequest: Codable, Hashable, Sendable {
         /// The fingerprint of a key that sshd has verified, or asks about.
         public var SSHKey: String?
-        public var Ticket: String?
         /// `Password` goes with either the user's name, or the secret of a link, which sets it.
         public var Name: String?
         public var Link: String?
@@ -167,8 +184,16 @@ extension AccessJSON {
         public var Browser: String?
         /// The address of the person's machine.
         public var Origin: String?
-        /// Only asks for the user of the key or link, and opens no session.
+        /// The browser's secret. With a proof it begins a session, and alone it continues that session.
+        public var Session: String?
+        /// Whether a new session lasts for 30 days, also when it is idle.
+        public var Stays: Bool?
+        /// The browser's name, for the list of sessions.
+        public var Client: String?
+        /// Only asks for the user of the key, link or session, and opens no socket. It counts as a use of the session.
         public var IsQuery: Bool?
+        /// Ends the session.
+        public var IsLogout: Bool?
         public var Provider: ProviderStep?
 
         public init() {}
@@ -191,6 +216,8 @@ extension AccessJSON {
         /// The password was right, and the login must be repeated with a code.
         public var NeedsCode: Bool?
         public var RetryInSeconds: Int64?
+        /// The session to continue has ended, or never existed.
+        public var HasEnded: Bool?
         public var Provider: ProviderOffer?
 
         public init(User: String? = nil, Socket: String? = nil, Refusal: String? = nil) {

@@ -1,6 +1,6 @@
 // An administrator's clicks for test_personal_logins.py. The result is the second factor's key, and two links' secrets.
 /* global all, confirmWith, given, press, see, shootSizes, text, type, until */
-const {qrRows} = await import("./people.js");
+const {qrRows} = await import("./account.js");
 const {post} = await import("./requests.js");
 const hex = buffer => [...new Uint8Array(buffer)].map(byte => byte.toString(16).padStart(2, "0")).join("");
 

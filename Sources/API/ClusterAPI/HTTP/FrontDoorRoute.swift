@@ -36,10 +36,7 @@ package enum FrontDoorRoute: SubjectRoute {
             status.outline(for: api.caller.rights, in: tables)
             if let dashboard = tables.cluster?.frontDoor.dashboard {
                 let own = await api.cluster.membership().address
-                let (host, port) =
-                    dashboard.host.isEmpty
-                    ? (own.contains(":") ? "[\(own)]" : own, dashboard.port) : (dashboard.host, tables.doorPorts[1])
-                status.Settings.Dashboard?.URL = "https://" + host + (port == FrontDoor.ports[1] ? "" : ":\(port)")
+                status.Settings.Dashboard?.URL = dashboard.url(at: own, in: tables)
                 if api.caller.isAdministrator { status.Settings.Dashboard?.Fault = api.dashboardFault(dashboard) }
             }
             if !api.caller.isAdministrator {
@@ -64,7 +61,19 @@ package enum FrontDoorRoute: SubjectRoute {
             let stored = try Self.cluster(after: request, in: tables)
             return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: true)]
         }
+        if request.Dashboard?.Enabled == false { try await Self.endSessions(by: api) }
         return Reply.empty()
+    }
+
+    /// Otherwise the browsers would be logged in again as soon as the dashboard is enabled again.
+    private static func endSessions(by api: ClusterAPI) async throws {
+        for id in try await api.managerTables().users(where: { !$0.sessions.isEmpty }).map(\.id) {
+            try await api.write { tables in
+                guard var user = tables.users[id], !user.sessions.isEmpty else { return [] }
+                user.sessions = []
+                return [.update(.user(user), bySpec: false)]
+            }
+        }
     }
 
     /// Asks only this node. Another one keeps its old ports while a new one is taken, and reports that as its fault.

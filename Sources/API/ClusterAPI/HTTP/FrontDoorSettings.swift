@@ -61,7 +61,7 @@ extension FrontDoor {
     }
 
     /// - Returns: the parsed value as text, so that nothing else reaches the proxy's configuration.
-    private static func proxy(_ text: String) throws(Failure) -> String {
+    static func proxy(_ text: String) throws(Failure) -> String {
         let parsed =
             IPv4Address(text)?.description ?? IPv4Network(text)?.description ?? IPv6Address(text)?.description
             ?? IPv6Network(text)?.description

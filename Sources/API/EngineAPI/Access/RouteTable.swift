@@ -173,7 +173,7 @@ extension StackPolicyRoute: ServedRoute {
 extension UserRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
-        case .list, .inspect, .create, .update, .remove, .ticket: .admin
+        case .list, .inspect, .create, .update, .remove: .admin
         }
     }
 }
@@ -181,7 +181,7 @@ extension UserRoute: ServedRoute {
 extension CallerRoute: ServedRoute {
     var access: RouteAccess {
         switch self {
-        case .identity, .ticket, .login: .anyone
+        case .identity, .login, .sessions, .endSession: .anyone
         }
     }
 }

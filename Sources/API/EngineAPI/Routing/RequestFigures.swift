@@ -123,7 +123,7 @@ final class RequestFigures: Sendable {
         "maintenance", "placement", "problems", "promote", "run",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
         "attachable", "binds", "password", "reboot", "restart", "restore", "variables", "values",
-        "resume", "revisions", "slots", "folders", "source", "sync", "ticket", "tokens", "use",
+        "resume", "revisions", "slots", "folders", "source", "sync", "sessions", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit", "draft",
         "state", "outdated", "files", "read", "origins", "neighbors", "stops",

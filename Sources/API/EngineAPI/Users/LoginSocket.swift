@@ -16,7 +16,7 @@ import UserAPI
 /// Opens sessions for programs on this machine that act for a user: the forced command of sshd, and the dashboard.
 ///
 /// A session is a socket of its own, for the requesting account alone, so these programs need no other protocol than
-/// the API's. Every account may connect with a ticket or a password. Only the SSH account and root may vouch for an
+/// the API's. Every account may connect with a password or a session's secret. Only the SSH account and root may vouch for an
 /// SSH key.
 final class LoginSocket: Sendable {
     private typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
@@ -59,6 +59,7 @@ final class LoginSocket: Sendable {
                 } catch let refusal as PasswordRefusal {
                     var answer = AccessJSON.LoginAnswer(Refusal: refusal.description)
                     if refusal == .needsCode { answer.NeedsCode = true }
+                    if refusal == .sessionEnded { answer.HasEnded = true }
                     if case .wait(let seconds) = refusal { answer.RetryInSeconds = seconds }
                     try await LoginSocket.send(answer, to: outbound)
                 } catch {
@@ -97,7 +98,9 @@ final class LoginSocket: Sendable {
         let address = request.Origin.flatMap { IPAddress($0) }?.description ?? "local, uid \(peer.uid)"
         let origin = address + (request.SSHKey == nil ? " (dashboard)" : " (ssh)")
         let (grant, browser) = try await identify(request, peer, address, origin)
-        if request.IsQuery == true { return try await LoginSocket.send(.init(User: grant.name), to: output) }
+        if request.IsQuery == true || request.IsLogout == true {
+            return try await LoginSocket.send(.init(User: grant.name), to: output)
+        }
         try count(grant, by: 1)
         defer { try? count(grant, by: -1) }
         try await channel.eventLoop.submit { try self.api.users.bind(channel, to: grant) }.get()
@@ -140,17 +143,16 @@ final class LoginSocket: Sendable {
         _ request: AccessJSON.LoginRequest, _ peer: LocalPeer, _ address: String, _ origin: String
     ) async throws -> (Grant, String?) {
         let isQuery = request.IsQuery == true
-        switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Ticket, request.Link, request.Name) {
-        case (let key?, nil, nil, nil):
+        switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Link, request.Name) {
+        case (let key?, nil, nil):
             guard peer.uid == geteuid() || peer.account == LocalPeer.sshAccount else {
                 throw Failure(.permissionDenied, "only the account \(LocalPeer.sshAccount) logs in with SSH keys")
             }
             return (try Grant(key: key, isSSH: true, in: try await api.managerTables(), at: api.cluster.now()), nil)
-        case (nil, let ticket?, nil, nil) where !isQuery: return (try await redeem(ticket, origin), nil)
-        case (nil, nil, let link?, nil):
+        case (nil, let link?, nil):
             if isQuery { return (try api.userAPI.holder(ofLink: link).grant, nil) }
-            return try await api.userAPI.setPassword(request.Password ?? "", byLink: link, from: origin)
-        case (nil, nil, nil, let name?) where !isQuery:
+            return try await api.userAPI.setPassword(byLink: link, request, at: address, from: origin)
+        case (nil, nil, let name?) where !isQuery:
             do {
                 return try await api.userAPI.logIn(name.lowercased(), request, at: address, from: origin)
             } catch let refusal as PasswordRefusal where refusal.isGuess {
@@ -159,31 +161,13 @@ final class LoginSocket: Sendable {
                 logger.warning("no login of \(user) from \(origin): \(refusal)")
                 throw refusal
             }
+        case (nil, nil, nil) where request.Session != nil:
+            let secret = request.Session ?? ""
+            if request.IsLogout == true { return (try await api.userAPI.endSession(secret, from: origin), nil) }
+            return (try await api.userAPI.resumeSession(secret, from: origin), nil)
         default:
             throw Failure(
-                .invalidArgument, "a login needs either the fingerprint of an SSH key, a ticket, a link or a name")
+                .invalidArgument, "a login needs either the fingerprint of an SSH key, a link, a name or a session")
         }
-    }
-
-    private func redeem(_ secret: String, _ origin: String) async throws -> Grant {
-        let (digest, now) = (UserSecret.digest(of: secret.utf8), api.cluster.now())
-        func holder(in tables: ClusterTables) throws -> (User, Grant) {
-            for user in tables.users(where: { !$0.tickets.isEmpty }) {
-                guard let ticket = user.tickets.first(where: { $0.digest == digest && now < $0.expiresAt }) else {
-                    continue
-                }
-                return (user, try Grant(user, key: ticket.key, at: now))
-            }
-            throw Failure(
-                .unauthenticated, "the ticket was used or has expired: \(Remedy.issueTicket) prints a new one")
-        }
-        var (_, grant) = try holder(in: try await api.managerTables())
-        grant.isOfDashboard = true
-        try await api.keepingRecord(of: grant.caller(from: origin)).write { tables in
-            var (user, _) = try holder(in: tables)
-            user.tickets.removeAll { $0.digest == digest || $0.expiresAt <= now }
-            return [.update(.user(user), bySpec: false)]
-        }
-        return grant
     }
 }

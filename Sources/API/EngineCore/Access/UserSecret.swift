@@ -1,7 +1,7 @@
 import Crypto
 import Primitives
 
-/// The secrets of invitations and tickets. The state has only their digests, so comparing needs no constant time.
+/// The secrets of invitations, links and sessions. The state has only their digests, so comparing needs no constant time.
 package enum UserSecret {
     package static func fresh(bytes count: Int) -> String { Hexadecimal.text(of: key(bytes: count)) }
 

@@ -1,26 +1,20 @@
-// The forms that log in: with a password, with a ticket, or by choosing a password at a one-time link.
+// The forms that log in: with a password, or by choosing a password at a one-time link.
 import {get, link, put, say} from "./elements.js";
 import {cluster, look, summarize, view} from "./page.js";
-import {ask, post, read} from "./requests.js";
+import {ask, post} from "./requests.js";
 
 const needsCode = 428;
-// The name under which password managers have saved the shared password.
-const sharedName = "swarm";
-let hasSharedPassword = false;
 
 export const welcomeSecret = () => /^#welcome=(\w+)$/.exec(location.hash)?.[1];
 
 // Reloads when the login has expired, to clear the cluster's data from the page.
-export async function askPassword() {
+export function askPassword() {
   if (view?.hasDraft?.()) return summarize("The login has ended. Log in in another tab, or copy your text and reload.", "old");
   if (cluster) return location.reload();
   if (!get("login").hidden) return;
-  ({hasSharedPassword} = await read("login").catch(() => ({hasSharedPassword})));
   summarize("", "");
-  const {user, password} = get("login");
-  Object.assign(user, {required: !hasSharedPassword, placeholder: hasSharedPassword ? "Empty for the shared password" : ""});
-  get("login").hidden = get("redeem").hidden = false;
-  (hasSharedPassword ? password : user).focus();
+  get("login").hidden = false;
+  get("login").user.focus();
 }
 
 export async function greet() {
@@ -60,10 +54,9 @@ function onLogin(id, proofOf, faultyOf) {
   };
 }
 
-onLogin("login", ({user, password, code}) => hasSharedPassword && ["", sharedName].includes(user.value.trim())
-  ? {password: password.value} : {name: user.value, password: password.value, code: code.value || undefined},
+onLogin("login", ({user, password, code, stays}) =>
+  ({name: user.value, password: password.value, code: code.value || undefined, stays: stays.checked}),
 form => get("code").hidden ? form.password : form.code);
-onLogin("redeem", form => ({ticket: form.ticket.value}), form => form.ticket);
 onLogin("welcome", ({password, again}) => {
   if (password.value !== again.value) throw new Error("The two passwords differ.");
   return {link: welcomeSecret(), password: password.value};

@@ -6,6 +6,7 @@
 //
 // The modules import each other, and this one runs last. So the top level of any other may use only elements.js and
 // requests.js, which import no view.
+import {accountView} from "./account.js";
 import {stackView} from "./application.js";
 import {appsView} from "./apps.js";
 import {element, get, heading, hueOf, put, say} from "./elements.js";
@@ -14,7 +15,6 @@ import {askPassword, greet, welcomeSecret} from "./login.js";
 import {nodeView, nodesView} from "./nodes.js";
 import {objectKinds, objectsView} from "./objects.js";
 import {logsView, overviewView, showEvents} from "./overview.js";
-import {accountView} from "./people.js";
 import {follow, read} from "./requests.js";
 import {deploysAny, mayDeploy, roleText} from "./rights.js";
 import {serviceView, servicesView, taskView} from "./services.js";
@@ -93,7 +93,7 @@ async function show() {
 
 function fail(error) {
   if (error.isOut) return askPassword();
-  get("login").hidden = get("redeem").hidden = true;
+  get("login").hidden = true;
   summarize((shownAt ? `Old data, from ${shownAt.toLocaleTimeString()}: ` : "") + error.message, "old");
 }
 
@@ -110,7 +110,7 @@ export async function look() {
     // The stacks choose their colours first, so that they are the same after a reload.
     for (const {Stack} of cluster.services) hueOf(Stack);
     get("view").hidden = get("pages").hidden = false;
-    get("login").hidden = get("redeem").hidden = true;
+    get("login").hidden = true;
     get("leave").hidden = !cluster.hasLogin;
     get("account").hidden = !cluster.hasLogin || !cluster.caller.IsUser;
     get("pages").querySelector("[href='#/logs']").hidden = !deploysAny();

@@ -4,13 +4,15 @@ import Glibc
 import StackClient
 package import SwarmClient
 
-/// Why the daemon has refused a password or a link.
+/// Why the daemon has refused a password, a link or a session.
 package struct LoginRefusal: Error, Hashable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
         case refused
         /// The password is right.
         case needsCode
         case wait(seconds: Int64)
+        /// The session to continue is over.
+        case ended
     }
 
     package let message: String
@@ -24,11 +26,25 @@ package final class UserSession: Sendable {
     package enum Proof: Sendable {
         /// The fingerprint of a key that sshd has verified.
         case sshKey(String)
-        case ticket(String)
         /// `browser` is the ``UserSession/browser`` of an earlier session.
         case password(name: String, password: String, code: String?, browser: String?)
         /// Sets the password.
         case link(secret: String, password: String)
+        /// Continues the session that began with this ``BrowserSession/secret``.
+        case session(secret: String)
+    }
+
+    /// What the managers store of a browser's new session, so that it outlasts this value.
+    package struct BrowserSession: Sendable {
+        var secret: String
+        var stays: Bool
+        var client: String
+
+        package init(secret: String, stays: Bool, client: String) {
+            self.secret = secret
+            self.stays = stays
+            self.client = client
+        }
     }
 
     package static let usualSocket = AccessJSON.LoginRequest.socket(besideRunFolder: "/run/swarm")
@@ -59,14 +75,17 @@ package final class UserSession: Sendable {
     ///   - socket: the daemon's login socket.
     /// - Throws: ``LoginRefusal`` for a password or link; else ``CommandFailure``, with the status `unreachable` if there
     ///   is no login socket.
-    package static func open(_ proof: Proof, from address: String?, at socket: String = usualSocket) async throws
-        -> UserSession
-    {
+    package static func open(
+        _ proof: Proof, beginning session: BrowserSession? = nil, from address: String?, at socket: String = usualSocket
+    ) async throws -> UserSession {
         var request = AccessJSON.LoginRequest()
         request.Origin = address
+        request.Session = session?.secret
+        request.Stays = session?.stays
+        request.Client = session?.client
         switch proof {
         case .sshKey(let fingerprint): request.SSHKey = fingerprint
-        case .ticket(let ticket): request.Ticket = ticket.trimmed
+        case .session(let secret): request.Session = secret
         case .password(let name, let password, let code, let browser):
             (request.Name, request.Password, request.Code, request.Browser) = (name.trimmed, password, code, browser)
         case .link(let secret, let password): (request.Link, request.Password) = (secret, password)
@@ -90,10 +109,34 @@ package final class UserSession: Sendable {
     package static func user(ofLink secret: String, at socket: String = usualSocket) async throws -> String {
         var request = AccessJSON.LoginRequest()
         (request.Link, request.IsQuery) = (secret, true)
-        return try await BlockingIO.run { [request] in
+        return try await tell(request, at: socket).User ?? ""
+    }
+
+    /// Keeps a browser's session from ending as idle.
+    package static func noteUse(ofSession secret: String, at socket: String) async throws {
+        var request = AccessJSON.LoginRequest()
+        request.Session = secret
+        request.IsQuery = true
+        _ = try await tell(request, at: socket)
+    }
+
+    /// Ends a browser's session at all managers.
+    package static func logOut(session secret: String, from address: String, at socket: String) async throws {
+        var request = AccessJSON.LoginRequest()
+        request.Session = secret
+        request.Origin = address
+        request.IsLogout = true
+        _ = try await tell(request, at: socket)
+    }
+
+    /// Sends a request that opens no socket.
+    private static func tell(_ request: AccessJSON.LoginRequest, at socket: String) async throws
+        -> AccessJSON.LoginAnswer
+    {
+        try await BlockingIO.run {
             let (answer, connection) = try ask(request, at: socket)
             Glibc.close(connection)
-            return answer.User ?? ""
+            return answer
         }
     }
 
@@ -123,6 +166,7 @@ package final class UserSession: Sendable {
             }
             let answer = try DockerJSON.decode(AccessJSON.LoginAnswer.self, from: line)
             guard let refusal = answer.Refusal else { return (answer, connection) }
+            if answer.HasEnded == true { throw LoginRefusal(message: refusal, kind: .ended) }
             guard request.Name != nil || request.Link != nil else { throw CommandFailure(refusal) }
             let wait = answer.RetryInSeconds.map { LoginRefusal.Kind.wait(seconds: $0) }
             throw LoginRefusal(message: refusal, kind: answer.NeedsCode == true ? .needsCode : wait ?? .refused)

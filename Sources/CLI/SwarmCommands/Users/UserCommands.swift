@@ -16,7 +16,7 @@ struct UserCommand: AsyncParsableCommand {
             swarm on a manager are administrators without being users.
             """,
         subcommands: [
-            UserAdd.self, UserList.self, UserInspect.self, UserUpdate.self, UserInvite.self, UserTicket.self,
+            UserAdd.self, UserList.self, UserInspect.self, UserUpdate.self, UserInvite.self,
             UserRemove.self,
         ])
 
@@ -265,26 +265,6 @@ struct UserInspect: ClusterCommand {
 
     func run(_ engine: EngineClient) async throws {
         try await Inspection.show("users", users, format: format, engine)
-    }
-}
-
-struct UserTicket: ClusterCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "ticket", abstract: "Print a ticket that logs in to a manager's dashboard once",
-        discussion: """
-            It is valid for five minutes.
-
-            EXAMPLES
-              swarmctl --context prod user ticket    # for yourself
-              swarmctl user ticket ada               # as an administrator, for a user
-            """)
-
-    @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Name of the user (default: yourself)") var name: String?
-
-    func run(_ engine: EngineClient) async throws {
-        let path = (name.map { ["users", $0] } ?? ["whoami"]) + ["ticket"]
-        Console.line(try await engine.post(path, as: AccessJSON.Ticket.self).Ticket)
     }
 }
 

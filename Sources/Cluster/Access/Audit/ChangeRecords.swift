@@ -75,7 +75,8 @@ public struct ChangeRecords {
         case .cluster(let cluster)?: return tables.cluster.map { records($0, cluster) } ?? []
         case .user(let user)?:
             guard new != nil, let former = tables.users[user.id] else {
-                return [record("user \(verb)", user.name, new == nil ? [] : [user.rightsText])]
+                let own = [record("user \(verb)", user.name, new == nil ? [] : [user.rightsText])]
+                return new == nil || user.sessions.isEmpty ? own : own + [login(of: user, after: nil)]
             }
             return records(former, user)
         case .stack(let stack)?:
@@ -186,11 +187,31 @@ public struct ChangeRecords {
         if old.login?.factorKey ?? [] != factor {
             details.append(factor.isEmpty ? "second factor removed" : "second factor set")
         }
-        if details.isEmpty, old.login?.lastUsedAt != new.login?.lastUsedAt {
-            return [record("dashboard login", new.name, [factor.isEmpty ? "password" : "password and code"])]
+        let known = old.login?.recoveryCodes ?? []
+        if old.login?.factorKey == factor, new.login?.recoveryCodes.allSatisfy(known.contains) == false {
+            details.append("new recovery codes")
         }
-        guard details.isEmpty, old.tickets != new.tickets else { return [record("user update", new.name, details)] }
-        return [record(new.tickets.allSatisfy(old.tickets.contains) ? "dashboard login" : "user ticket", new.name)]
+        var found: [AuditRecord] = details.isEmpty ? [] : [record("user update", new.name, details)]
+        let (before, after) = (Set(old.sessions.map(\.id)), Set(new.sessions.map(\.id)))
+        if !after.isSubset(of: before) || details.isEmpty && old.login?.lastUsedAt != new.login?.lastUsedAt {
+            // The choice of a password at a link has its record already.
+            if old.link == nil || new.link != nil || new.login == nil { found.append(login(of: new, after: old.login)) }
+        } else if found.isEmpty, before != after {
+            found.append(record("dashboard logout", new.name))
+        } else if found.isEmpty, old.sessions == new.sessions, old.login == new.login {
+            // The use of a session has no record, and a wrong code has that of its refusal.
+            found.append(record("user update", new.name))
+        }
+        return found
+    }
+
+    private func login(of user: User, after former: PersonalLogin?) -> AuditRecord {
+        var proof = "single sign-on"
+        if let login = user.login {
+            let isRecovery = login.recoveryCodes.count < former?.recoveryCodes.count ?? 0
+            proof = "password" + (login.factorKey.isEmpty ? "" : isRecovery ? " and recovery code" : " and code")
+        }
+        return record("dashboard login", user.name, [proof])
     }
 
     private func records(_ old: StackRecord, _ new: StackRecord) -> [AuditRecord] {

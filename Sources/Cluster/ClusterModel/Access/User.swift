@@ -19,11 +19,11 @@ public struct User: Hashable, Sendable {
     public var keys: [UserKey] = []
     /// Enrols one certificate.
     public var invitation: OneTimeSecret?
-    /// Each opens one session of a dashboard. Oldest first.
-    public var tickets: [OneTimeSecret] = []
     public var login: PersonalLogin?
     /// Sets the password once, and so replaces ``login``.
     public var link: OneTimeSecret?
+    /// The browsers that are logged in. Oldest first.
+    public var sessions: [LoginSession] = []
     public var provider: ProviderAccount?
 
     public init(id: UserID, name: String) {
@@ -45,15 +45,19 @@ extension User: StructMessage {
         try coder.field(7, "expires_at", &expiresAt)
         try coder.list(8, "keys", &keys)
         try coder.field(9, "invitation", &invitation)
-        try coder.list(10, "tickets", &tickets)
         try coder.field(11, "login", &login)
         try coder.field(12, "link", &link)
+        try coder.list(13, "sessions", &sessions)
+        coder.isNew(if: !sessions.isEmpty)
         try coder.field(14, "provider", &provider)
     }
 }
 
 /// The password with which a user logs in at a dashboard.
 public struct PersonalLogin: Hashable, Sendable {
+    /// After this many ``wrongCodes``, only known browsers log in.
+    public static let lockingCodes: UInt64 = 10
+
     /// Argon2id, in the text form that names its salt and costs.
     public var passwordHash: String
     /// Signs the tokens of the browsers that have logged in.
@@ -67,12 +71,20 @@ public struct PersonalLogin: Hashable, Sendable {
     /// The time step of the last accepted code. Only later ones are accepted.
     public var usedStep: UInt64 = 0
     public var lastUsedAt = Timestamp.zero
+    /// Wrong codes in a row after the right password, the time of the first, and the origin of the last.
+    public var wrongCodes: UInt64 = 0
+    public var wrongSince = Timestamp.zero
+    public var wrongOrigin = ""
+    /// SHA-256 of each unused recovery code, which replaces a code of the second factor once.
+    public var recoveryCodes: [[UInt8]] = []
 
     public init(passwordHash: String, browserKey: [UInt8], stamp: UInt64) {
         self.passwordHash = passwordHash
         self.browserKey = browserKey
         self.stamp = stamp
     }
+
+    public var isLocked: Bool { wrongCodes >= Self.lockingCodes }
 }
 
 extension PersonalLogin: StructMessage {
@@ -86,6 +98,11 @@ extension PersonalLogin: StructMessage {
         try coder.field(5, "factor_key", &factorKey)
         try coder.field(6, "used_step", &usedStep)
         try coder.field(7, "last_used_at", &lastUsedAt)
+        try coder.field(8, "wrong_codes", &wrongCodes)
+        try coder.field(9, "wrong_since", &wrongSince)
+        try coder.field(10, "wrong_origin", &wrongOrigin)
+        try coder.list(11, "recovery_codes", &recoveryCodes)
+        coder.isNew(if: wrongCodes > 0 || !recoveryCodes.isEmpty)
     }
 }
 
@@ -118,18 +135,15 @@ extension UserKey: StructMessage {
     }
 }
 
-/// An invitation, a ticket or a link. Using it removes it from the state.
+/// An invitation or a link. Using it removes it from the state.
 public struct OneTimeSecret: Hashable, Sendable {
     /// SHA-256 of the secret.
     public var digest: [UInt8]
     public var expiresAt: Timestamp
-    /// Digest of the ``UserKey`` that requested a ticket: removing that key ends the ticket's session. Otherwise empty.
-    public var key: [UInt8]
 
-    public init(digest: [UInt8], expiresAt: Timestamp, key: [UInt8] = []) {
+    public init(digest: [UInt8], expiresAt: Timestamp) {
         self.digest = digest
         self.expiresAt = expiresAt
-        self.key = key
     }
 }
 
@@ -139,7 +153,6 @@ extension OneTimeSecret: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "digest", &digest)
         try coder.field(2, "expires_at", &expiresAt)
-        try coder.field(3, "key", &key)
     }
 }
 

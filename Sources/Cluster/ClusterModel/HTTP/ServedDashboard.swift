@@ -4,7 +4,7 @@ public import Primitives
 ///
 /// Without a host name, each manager listens at ``port`` with the ``certificate``. With one, each manager listens at
 /// ``innerPort`` of its address in the ingress network, and the front door has a route to it like that of a service.
-/// Sessions are in the memory of one process, so all entry nodes lead to the same manager.
+/// All entry nodes lead to the same manager. With ``trustedProxies``, the user's own reverse proxy leads to ``port``.
 public struct ServedDashboard: Hashable, Sendable {
     public static let usualPort: UInt16 = 8443
     /// Below the ports from which the proxy connects.
@@ -26,8 +26,17 @@ public struct ServedDashboard: Hashable, Sendable {
     public var isOwnCertificate = false
     /// A secret of the entry nodes and the managers. Tasks reach ``innerPort`` too, but cannot present it.
     public var proof = ""
+    /// The IP address of ``port``; empty for all addresses.
+    public var listenAddress = ""
+    /// What browsers call the user's reverse proxy: `NAME` or `NAME:PORT`. Links have the first.
+    public var hostNames: [String] = []
+    /// The addresses and subnets of that proxy. Other clients are refused. Empty exactly if ``hostNames`` is.
+    public var trustedProxies: [String] = []
 
     public init() {}
+
+    /// Whether the dashboard itself speaks TLS.
+    public var speaksTLS: Bool { host.isEmpty && (trustedProxies.isEmpty || isOwnCertificate) }
 }
 
 extension ServedDashboard: StructMessage {
@@ -40,6 +49,10 @@ extension ServedDashboard: StructMessage {
         try coder.field(4, "key", &key)
         try coder.field(5, "is_own_certificate", &isOwnCertificate)
         try coder.field(6, "proof", &proof)
+        try coder.field(7, "listen_address", &listenAddress)
+        try coder.list(8, "host_names", &hostNames)
+        try coder.list(9, "trusted_proxies", &trustedProxies)
+        coder.isNew(if: !listenAddress.isEmpty || !trustedProxies.isEmpty)
     }
 }
 

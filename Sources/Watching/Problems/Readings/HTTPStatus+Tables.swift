@@ -104,6 +104,9 @@ extension Docker.HTTPSettings {
         Dashboard = door.dashboard.map { stored in
             var shown = Docker.DashboardSettings(Enabled: true)
             if stored.host.isEmpty { shown.Port = stored.port } else { shown.Host = stored.host }
+            if !stored.listenAddress.isEmpty { shown.ListenAddress = stored.listenAddress }
+            if !stored.hostNames.isEmpty { shown.HostNames = stored.hostNames }
+            if !stored.trustedProxies.isEmpty { shown.TrustedProxies = stored.trustedProxies }
             (shown.Certificate, shown.IsOwnCertificate) = (stored.certificate, stored.isOwnCertificate)
             return shown
         }

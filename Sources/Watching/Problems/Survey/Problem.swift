@@ -13,6 +13,7 @@ package struct Problem: Hashable, Sendable {
         case subnetOverlap, tunMissing
         case deviceFileBroken
         case receiverFailing
+        case wrongCodes
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
         case dataLost, mountMissing, secondServer
@@ -45,6 +46,7 @@ package struct Problem: Hashable, Sendable {
             case .portTaken: "port-taken"
             case .subnetOverlap: "subnet-overlap"
             case .receiverFailing: "receiver-failing"
+            case .wrongCodes: "wrong-codes"
             case .certificateExpiring: "certificate-expiring"
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
@@ -70,6 +72,7 @@ package struct Problem: Hashable, Sendable {
         /// Several stacks may route paths of one host.
         case host(String, stack: String?)
         case receiver(String)
+        case user(String)
 
         /// The kind of object and its id, as the API names them.
         var key: (object: String, id: String) {
@@ -78,6 +81,7 @@ package struct Problem: Hashable, Sendable {
             case .node(let id): ("node", id.description)
             case .stack(let name): ("stack", name)
             case .receiver(let name): ("receiver", name)
+            case .user(let name): ("user", name)
             case .service(let id): ("service", id.description)
             case .volume(let node, let name): ("volume", "\(node)/\(name)")
             case .network(let id): ("network", id.description)

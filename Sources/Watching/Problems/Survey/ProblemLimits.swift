@@ -2,6 +2,9 @@
 enum ProblemLimits {
     /// Nodes that the problem of an unfinished upgrade names.
     static let namedNodes: Int = 5
+    /// Wrong codes in a row that are a problem at once. Fewer are one if no right code follows within the time.
+    static let wrongCodes: UInt64 = 3
+    static let mistypingGrace: Duration = .seconds(300)
     /// Time for a new node's first heartbeat.
     static let joinGrace = Duration.seconds(60)
     /// Time for a promoted worker to become a manager.

@@ -28,7 +28,7 @@ package struct ProblemSurvey {
             survey.ofNodes(), survey.ofSources(), survey.ofServices(), survey.ofVolumes(), survey.ofCertificates(),
             survey.ofSubnets(), survey.ofDrains(), survey.ofReceivers(), survey.ofSavedState(),
             survey.ofTasks(meeting: .mount), survey.ofTasks(meeting: .secondServer), survey.ofMissingTUNDevices(),
-            survey.ofPorts(), survey.ofUnsavedData(),
+            survey.ofPorts(), survey.ofUnsavedData(), survey.ofLogins(),
         ]
         return survey.nested(lists.flatMap { list in list.sorted { $0.name < $1.name } })
     }

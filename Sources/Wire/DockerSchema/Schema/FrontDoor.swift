@@ -151,6 +151,11 @@ extension Docker {
         /// Its name at the front door; nil if the managers serve it at ``Port``.
         public var Host: String?
         public var Port: UInt16?
+        /// The IP address of ``Port``; nil for all.
+        public var ListenAddress: String?
+        /// Behind the user's own reverse proxy: what browsers call that proxy, and the addresses from which it connects.
+        public var HostNames: [String]?
+        public var TrustedProxies: [String]?
         /// PEM. A self-signed one does not replace another for the same host.
         public var Certificate: String?
         /// Only in requests.

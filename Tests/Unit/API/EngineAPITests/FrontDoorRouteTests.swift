@@ -122,6 +122,38 @@ import Testing
         }
     }
 
+    @Test func theDashboardBehindAProxyNeedsItsNameAndItsAddress() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func enable(_ address: String?, _ names: [String], _ proxies: [String]) async throws
+                -> Docker.DashboardSettings?
+            {
+                var settings = Docker.HTTPSettings()
+                var wish = Docker.DashboardSettings(Enabled: true)
+                wish.Certificate = "first"
+                wish.Key = key
+                wish.ListenAddress = address
+                wish.HostNames = names
+                wish.TrustedProxies = proxies
+                settings.Dashboard = wish
+                guard try await client.send("POST", "/swarm/http", settings).status == 200 else { return nil }
+                let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
+                return status.Settings.Dashboard
+            }
+            let refused: [(String?, [String], [String])] = [
+                (nil, ["a.test"], []), ("192.0.2.7", ["a.test"], []), ("127.0.0.1", [], ["192.0.2.5"]),
+                ("localhost", [], []), ("127.0.0.1", ["https://a.test"], []), ("127.0.0.1", ["a.test:0"], []),
+                ("127.0.0.1", ["*.a.test"], []), (nil, ["a.test"], ["proxy"]),
+            ]
+            for (address, names, proxies) in refused { #expect(try await enable(address, names, proxies) == nil) }
+            let local = try await enable("127.0.0.1", ["A.test:443", "b.test"], [])
+            #expect(local?.URL == "https://a.test" && local?.TrustedProxies == ["127.0.0.0/8", "::1"])
+            #expect(try await enable(nil, ["a.test:444"], ["192.0.2.0/24"])?.URL == "https://a.test:444")
+            let direct = try await enable("192.0.2.7", [], [])
+            #expect(direct?.URL == "https://192.0.2.7:8443" && direct?.TrustedProxies == nil)
+        }
+    }
+
     /// The leader refuses these conflicts, which the fake engine does not look for.
     @Test func onlyTheDoorsPresentPortsConflictWithARoute() {
         let task = TaskSpec(container: ContainerSpec(image: "web:1"))

@@ -11,6 +11,7 @@ import Testing
 @testable import EngineAPI
 @testable import EngineCore
 @testable import EnginePorts
+@testable import Problems
 @testable import UserAPI
 
 private let factorKey = Array("12345678901234567890".utf8)
@@ -56,6 +57,29 @@ struct LoginProofTests {
         }
         #expect(throws: PasswordRefusal.needsCode) { try login.use(code: " ", at: now) }
         try login.use(code: code(at: now, steps: 1), at: now)
+    }
+
+    @Test func `A recovery code works once, and new ones end the old ones`() throws {
+        var login = login
+        let old = login.renewRecoveryCodes()
+        let codes = login.renewRecoveryCodes()
+        #expect(Set(codes).count == 10 && codes.allSatisfy { $0.count(where: \.isNumber) == 16 })
+        try login.use(code: codes[3].filter(\.isNumber), at: now)
+        for wrong in [codes[3], old[0], String(codes[4].dropLast())] {
+            #expect(throws: PasswordRefusal.wrongCode) { try login.use(code: wrong, at: now) }
+        }
+        try login.use(code: codes[4], at: now)
+        #expect(login.recoveryCodes.count == 8)
+    }
+
+    @Test func `A password matches in each of Unicode's forms, and so does an older hash`() async throws {
+        let (composed, decomposed) = ("caf\u{e9} au lait for nine", "cafe\u{301} au lait for nine")
+        let queue = HashQueue()
+        #expect(try await queue.verify(composed, against: queue.hash(decomposed)))
+        #expect(try await queue.verify(decomposed, against: queue.hash(composed)))
+        let older = "$argon2id$v=19$m=8,t=1,p=1$zRPaFWYr+HY8W4ZmWknG6w$LFF/GTChnxwlBX7Meh8veKi/xC/8IOJJAh7+pQLUG8c"
+        #expect(try await queue.verify(decomposed, against: older))
+        #expect(try await !queue.verify("cafe au lait for nine", against: queue.hash(composed)))
     }
 
     @Test func `A browser's token holds only unchanged, and for its own login`() {
@@ -168,26 +192,62 @@ struct PersonalLoginTests {
         try user.setLink(UserSecret.digest(of: "secret".utf8), for: 60, at: cluster.now())
         _ = try await cluster.propose(Transaction([.create(.user(user))], time: cluster.now()))
         let tables = try await cluster.tables()
-        api = EngineAPI(
+        api = Self.manager(of: cluster, images: images) { tables }
+    }
+
+    static func manager(
+        of cluster: any ClusterPort, images: FakeImages = FakeImages(),
+        applied: @escaping @Sendable () -> ClusterTables?
+    ) -> EngineAPI {
+        EngineAPI(
             cluster: cluster, images: images, volumes: FakeVolumes(), node: FakeNode(),
             containers: FakeContainers(images: images), files: FakeFiles(), networks: FakeNetworks(),
-            builds: FakeBuilds(), registry: FakeRegistry(), appliedTables: { tables }, endContainers: { [] })
+            builds: FakeBuilds(), registry: FakeRegistry(), appliedTables: applied, endContainers: { [] })
     }
 
-    private func welcome() async throws -> Grant {
-        try await api.userAPI.setPassword(password, byLink: "secret", from: "a").0
+    private func welcome(_ text: String = password) async throws -> Grant {
+        var request = AccessJSON.LoginRequest()
+        request.Password = text
+        return try await api.userAPI.setPassword(byLink: "secret", request, at: "192.0.2.1", from: "a").0
     }
 
-    private func logIn(_ text: String = password, as name: String = "ada", code: String? = nil) async throws -> Grant {
+    private func logIn(
+        _ text: String = password, as name: String = "ada", code: String? = nil, browser: String? = nil,
+        at address: String = "192.0.2.1"
+    ) async throws -> Grant {
         var request = AccessJSON.LoginRequest()
         (request.Password, request.Code) = (text, code)
-        return try await api.userAPI.logIn(name, request, at: "192.0.2.1", from: "a").0
+        request.Browser = browser
+        return try await api.userAPI.logIn(name, request, at: address, from: address).0
     }
 
-    private func change(_ grant: Grant, _ edit: (inout AccessJSON.LoginChange) -> Void) async throws {
+    @discardableResult
+    private func change(_ grant: Grant, _ edit: (inout AccessJSON.LoginChange) -> Void) async throws
+        -> AccessJSON.ChangedLogin
+    {
         var change = AccessJSON.LoginChange(Password: password)
         edit(&change)
-        try await api.acting(under: grant, from: "a").userAPI.changeLogin(change)
+        return try await api.acting(under: grant, from: "a").userAPI.changeLogin(change)
+    }
+
+    private func addFactor(_ grant: Grant) async throws -> [String] {
+        let answer = try await change(grant) { change in
+            change.FactorKey = Hexadecimal.text(of: factorKey)
+            change.Code = code(at: now, steps: -1)
+        }
+        return try #require(answer.RecoveryCodes)
+    }
+
+    /// Each comes from another address, as the limits for one address would refuse the eleventh.
+    private func guessCodes(_ count: Int) async {
+        for number in 0..<count {
+            await #expect(throws: PasswordRefusal.wrongCode) { try await logIn(code: "1", at: "198.51.100.\(number)") }
+        }
+    }
+
+    private func problems(after seconds: Int = 0) async throws -> [String] {
+        ProblemSurvey.problems(in: try await api.cluster.tables(), managers: [:], now: now + .seconds(seconds))
+            .map(\.id.kind.name).filter { $0 == "wrong-codes" }
     }
 
     private func holds(_ grant: Grant) async throws -> Bool {
@@ -196,12 +256,12 @@ struct PersonalLoginTests {
     }
 
     @Test func `A link sets a password once, even at a manager that lags`() async throws {
-        await #expect(throws: Failure.self) { try await api.userAPI.setPassword("short", byLink: "secret", from: "a") }
+        await #expect(throws: Failure.self) { try await welcome("short") }
         await #expect(throws: PasswordRefusal.wrongLogin) { try await logIn("") }
         #expect(try await welcome().rights == .limited(deploy: [], view: ["shop"]))
         await #expect(throws: Failure.self) { try await welcome() }
         #expect(try await ada.login?.passwordHash.hasPrefix("$argon2id$v=19$m=32768,t=3,p=1$") == true)
-        #expect(try await logIn().isOfDashboard)
+        #expect(try await logIn().session != nil)
         for wrong in [password + " ", password + "\0x", password.uppercased()] {
             await #expect(throws: PasswordRefusal.wrongLogin) { try await logIn(wrong) }
         }
@@ -249,5 +309,66 @@ struct PersonalLoginTests {
         }
         try await change(own) { ($0.FactorKey, $0.Code) = ("", code(at: now, steps: 1)) }
         _ = try await logIn()
+    }
+
+    @Test func `Three wrong codes are a problem at once, one after a while, and a right one ends it`() async throws {
+        _ = try await addFactor(try await welcome())
+        await #expect(throws: PasswordRefusal.wrongLogin) { try await logIn("x", code: "1") }
+        #expect(try await problems(after: 300).isEmpty)
+        await guessCodes(1)
+        #expect(try await problems(after: 299).isEmpty)
+        #expect(try await problems(after: 300).count == 1)
+        await guessCodes(2)
+        #expect(try await problems().count == 1)
+        _ = try await logIn(code: code(at: now))
+        #expect(try await problems(after: 300).isEmpty)
+    }
+
+    @Test func `After ten wrong codes only a known browser gets in, until the password is changed`() async throws {
+        let recovery = try await addFactor(try await welcome())
+        let browser = try await ada.login?.token()
+        await guessCodes(10)
+        for right in [code(at: now), recovery[0]] {
+            await #expect(throws: PasswordRefusal.locked) { try await logIn(code: right) }
+        }
+        let own = try await logIn(code: recovery[0], browser: browser)
+        await #expect(throws: PasswordRefusal.locked) { try await logIn(code: code(at: now)) }
+        #expect(try await problems().count == 1)
+
+        let next = "ferry walnut cobalt six"
+        await #expect(throws: Failure.self) { try await change(own) { $0.NewPassword = next } }
+        let answer = try await change(own) { change in
+            change.NewPassword = next
+            change.Code = recovery[1]
+        }
+        let login = try #require(try await ada.login)
+        #expect(login.browser(of: browser) == nil && login.browser(of: answer.Browser) != nil)
+        #expect(try await problems().isEmpty)
+        _ = try await logIn(next, code: code(at: now))
+    }
+
+    @Test func `Another manager continues a session, until its user ends it`() async throws {
+        let first = try await welcome()
+        var request = AccessJSON.LoginRequest()
+        let secret = String(repeating: "a", count: 64)
+        request.Password = password
+        request.Session = secret
+        let second = try await api.userAPI.logIn("ada", request, at: "192.0.2.2", from: "a").0
+        let other = Self.manager(of: api.cluster) { nil }.userAPI
+        #expect(try await other.resumeSession(secret, from: "a") == second)
+        for wrong in ["", secret + "a"] {
+            await #expect(throws: PasswordRefusal.sessionEnded) { try await other.resumeSession(wrong, from: "a") }
+        }
+
+        let own = api.acting(under: first, from: "a").userAPI
+        let listed = try await own.ownSessions()
+        #expect(listed.map(\.Address) == ["192.0.2.2", "192.0.2.1"] && listed.map(\.IsCurrent) == [false, true])
+        await #expect(throws: Failure.self) { try await own.endOwnSession(listed[1].ID) }
+        try await own.endOwnSession(listed[0].ID)
+        #expect(try await holds(first))
+        #expect(try await !holds(second))
+        await #expect(throws: PasswordRefusal.sessionEnded) { try await other.resumeSession(secret, from: "a") }
+        let actions = try await api.cluster.tables().auditRecords { _ in true }.map(\.action)
+        #expect(actions == ["user update", "dashboard login", "dashboard logout"])
     }
 }

@@ -24,7 +24,8 @@ import Testing
     private static let digest = "sha256:" + String(repeating: "0", count: 64)
 
     static let forEveryone = [
-        "GET /whoami", "POST /whoami/ticket", "POST /whoami/login", "GET /sources", "GET /stacks/origins", "GET /_ping",
+        "GET /whoami/sessions", "DELETE /whoami/sessions/1f",
+        "GET /whoami", "POST /whoami/login", "GET /sources", "GET /stacks/origins", "GET /_ping",
         "HEAD /_ping", "GET /version", "GET /info",
         "GET /plugins", "GET /events?until=1", "GET /metrics", "GET /system/neighbors",
         "GET /swarm", "GET /swarm/http", "GET /swarm/volumes", "GET /swarm/volumes/slots", "GET /nodes",
@@ -81,7 +82,7 @@ import Testing
     static let forAdmin = [
         "GET /receivers", "POST /receivers", "POST /receivers/ops/check", "DELETE /receivers/ops",
         "GET /users", "GET /users/ann", "DELETE /users/ann", "POST /users/ann/create", "POST /users/ann/update",
-        "POST /users/ann/ticket", "PUT /stacks/shop/source", "DELETE /stacks/shop/source", "POST /stacks/shop/policy",
+        "PUT /stacks/shop/source", "DELETE /stacks/shop/source", "POST /stacks/shop/policy",
         "DELETE /stacks/shop/policy", "POST /swarm/init", "POST /swarm/join", "POST /swarm/leave", "POST /swarm/update",
         "GET /swarm/unlockkey", "POST /swarm/dismissals", "DELETE /swarm/dismissals",
         "POST /swarm/restore/kit", "GET /swarm/restore/kit",

@@ -106,6 +106,7 @@ import Testing
         Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
         Checked("UserKey", UserKey.self), Checked("OneTimeSecret", OneTimeSecret.self),
         Checked("UserAuthority", UserAuthority.self), Checked("PersonalLogin", PersonalLogin.self),
+        Checked("LoginSession", LoginSession.self),
         Checked("IdentityProvider", IdentityProvider.self), Checked("BlockedPerson", BlockedPerson.self),
         Checked("IdentityProvider.Group", IdentityProvider.Group.self),
         Checked("ProviderAccount", ProviderAccount.self),

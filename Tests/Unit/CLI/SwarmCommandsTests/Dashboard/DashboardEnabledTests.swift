@@ -42,31 +42,30 @@ import Testing
         let server = try DashboardServer(try served(host: ""), loginSocket: "/nonexistent/login.sock")
         #expect(await status(server, "/", host: "nas.lan:8443") == 200)
         for password in ["", Self.proof] {
-            #expect(await status(server, "/login", body: #"{"password":"\#(password)"}"#) == 403)
+            #expect(await status(server, "/login", body: #"{"password":"\#(password)"}"#) == 401)
         }
         #expect(await status(server, "/cluster") == 401)
     }
 
     @Test func `With TLS, a cookie without the prefix does not count`() throws {
-        let text = "correct horse battery"
-        var access = DashboardGuard(name: "8443", password: try DashboardPassword(text), isSecure: true)
+        var access = try DashboardGuard(.sample())
         var caller = DashboardCaller(isChange: false, host: "192.0.2.7:8443")
-        _ = access.logIn(text, caller, session: "one", at: .zero)
+        access.admit("one", to: nil, at: .zero)
         caller.cookies = ["swarm-8443": "one", "swarm-8443-known": "a"]
         #expect(access.judge(caller) == .isOut && access.knownBrowser(of: caller) == nil)
         caller.cookies = ["__Host-swarm-8443": "one", "__Host-swarm-8443-known": "a"]
         #expect(access.judge(caller) == .admitted && access.knownBrowser(of: caller) == "a")
     }
 
-    @Test func `A personal login ends after an idle hour, and after a day of use`() {
+    @Test func `A seat ends after an idle hour, and after a day of use`() {
         var sessions = DashboardSessions()
-        for name in ["idle", "busy"] { sessions.open(name, endsWhenIdle: true, at: .zero) }
-        sessions.open("shared", at: .zero)
+        for name in ["idle", "busy"] { sessions.open(name, seat: nil, at: .zero) }
         for seconds in stride(from: 1800, through: 24 * 3600, by: 1800) {
             let now = Duration.seconds(seconds)
-            let open = ["idle", "busy", "shared"].map { sessions.entry($0, at: now) != nil }
-            #expect(open == [seconds < 3600, seconds < 24 * 3600, seconds < 24 * 3600], "\(seconds)")
+            let open = ["idle", "busy"].map { sessions.entry($0, at: now) != nil }
+            #expect(open == [seconds < 3600, seconds < 24 * 3600], "\(seconds)")
             sessions.noteUse(of: "busy", at: now)
+            #expect(sessions.used(since: now) == ["busy"])
         }
     }
 }

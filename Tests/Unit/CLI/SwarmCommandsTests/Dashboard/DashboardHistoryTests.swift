@@ -112,14 +112,4 @@ import Testing
         #expect(route("unset", bare) == .setVariable(stack: "shop", name: "A", value: nil))
         #expect(route("set", bare) == nil)
     }
-
-    @Test func `Wrong tickets are throttled, and a dashboard with a link takes none`() throws {
-        let caller = DashboardCaller(isChange: true, host: "localhost", wish: .login, address: "192.0.2.9")
-        var access = DashboardGuard(name: "1", password: try DashboardPassword("correct horse battery"))
-        #expect(access.refusal(ofTicketFrom: caller, at: .zero) == nil)
-        for _ in 0..<DashboardLimits.guesses { access.noteWrongTicket(from: caller, at: .zero) }
-        #expect(access.refusal(ofTicketFrom: caller, at: .zero) == .wait(seconds: DashboardLimits.guessSeconds))
-        var linked = DashboardGuard(name: "1", token: "t", session: "s")
-        #expect(linked.refusal(ofTicketFrom: caller, at: .zero) == .isWrong)
-    }
 }

@@ -1,7 +1,9 @@
+import ClusterModel
 import DashboardPage
 import EngineFakes
 import Foundation
 import NIOHTTP1
+import Synchronization
 import Testing
 
 @testable import Dashboard
@@ -9,75 +11,53 @@ import Testing
 @testable import StackClient
 @testable import SwarmClient
 
-/// Password login.
-@Suite struct DashboardLoginTests {
-    private static let password = "correct horse battery"
+extension ServedDashboard {
+    /// At port 8443, or with host names behind a reverse proxy on this machine.
+    static func sample(hostNames: [String] = [], proxies: [String] = ["127.0.0.1"]) -> ServedDashboard {
+        var served = ServedDashboard()
+        served.port = 8443
+        served.hostNames = hostNames
+        served.trustedProxies = hostNames.isEmpty ? [] : proxies
+        return served
+    }
+}
 
-    private func fresh(hostNames: [String] = [], isSecure: Bool = false) throws -> DashboardGuard {
-        DashboardGuard(
-            name: "8443", password: try DashboardPassword(Self.password), hostNames: hostNames, isSecure: isSecure)
+/// The sessions of an enabled dashboard, and the pages that may use them.
+@Suite struct DashboardLoginTests {
+    private func fresh(hostNames: [String] = []) throws -> DashboardGuard {
+        try DashboardGuard(.sample(hostNames: hostNames))
     }
 
     private func caller(
         _ wish: DashboardCaller.Wish = .cluster, session: String? = nil, host: String = "192.0.2.7:8443",
-        origin: String? = nil, address: String = "192.0.2.9"
+        origin: String? = nil
     ) -> DashboardCaller {
         DashboardCaller(
-            isChange: wish == .login, host: host, origin: origin ?? "http://" + host,
-            cookies: session.map { ["swarm-8443": $0] } ?? [:], wish: wish, address: address)
-    }
-
-    private func logIn(
-        _ access: inout DashboardGuard, _ session: String, _ password: String = Self.password, at now: Duration = .zero,
-        from address: String = "192.0.2.9"
-    ) -> DashboardGuard.Login {
-        access.logIn(password, caller(.login, address: address), session: session, at: now)
+            isChange: wish == .login, host: host, origin: origin ?? "https://" + host,
+            cookies: session.map { ["__Host-swarm-8443": $0] } ?? [:], wish: wish, peer: "127.0.0.1")
     }
 
     @Test func `Any number of browsers can log in, and out`() throws {
         var access = try fresh()
         #expect(access.judge(caller(.file)) == .admitted && access.judge(caller(.login)) == .admitted)
         #expect(access.judge(caller()) == .isOut && access.judge(caller(session: "former life")) == .isOut)
-        #expect(
-            logIn(&access, "one") == .enters(cookie: "swarm-8443=one; HttpOnly; SameSite=Strict; Path=/"))
-        _ = logIn(&access, "two")
+        for session in ["one", "two"] { access.admit(session, to: nil, at: .zero) }
         #expect(access.judge(caller(session: "one")) == .admitted && access.judge(caller(session: "two")) == .admitted)
         access.logOut(caller(session: "one"))
         #expect(access.judge(caller(session: "one")) == .isOut && access.judge(caller(session: "two")) == .admitted)
-        // Logging in again ends the previous session.
-        _ = access.logIn(Self.password, caller(.login, session: "two"), session: "three", at: .zero)
-        #expect(access.judge(caller(session: "two")) == .isOut)
     }
 
-    @Test func `Sessions expire, and the oldest is evicted at the limit`() throws {
+    @Test func `Only the cookie of a browser that stays logged in outlasts the browser`() throws {
+        let cookie = "__Host-swarm-8443=one; HttpOnly; SameSite=Strict; Path=/; Secure"
+        #expect(try fresh().cookie(ofSession: "one", stays: false, for: caller()) == cookie)
+        #expect(try fresh().cookie(ofSession: "one", stays: true, for: caller()) == cookie + "; Max-Age=2592000")
+    }
+
+    @Test func `The oldest seat is evicted at the limit`() throws {
         var access = try fresh()
-        let day = Duration.seconds(DashboardLimits.sessionSeconds)
-        _ = logIn(&access, "first")
-        #expect(access.judge(caller(session: "first"), at: day - .seconds(1)) == .admitted)
-        #expect(access.judge(caller(session: "first"), at: day) == .isOut)
-        for number in 1...DashboardLimits.sessions { _ = logIn(&access, "\(number)") }
-        #expect(access.judge(caller(session: "first")) == .isOut)
+        for number in 0...DashboardLimits.sessions { access.admit("\(number)", to: nil, at: .zero) }
+        #expect(access.judge(caller(session: "0")) == .isOut)
         #expect(access.judge(caller(session: "1")) == .admitted)
-    }
-
-    @Test func `Wrong passwords are rate-limited per client and globally`() throws {
-        var access = try fresh()
-        for _ in 0..<DashboardLimits.guesses { #expect(logIn(&access, "x", "wrong") == .isWrong) }
-        // While rate-limited, even the correct password gets the same response.
-        #expect(logIn(&access, "x") == .wait(seconds: 10))
-        guard case .enters = logIn(&access, "x", from: "192.0.2.10") else { throw CommandFailure("others wait, too") }
-        guard case .enters = logIn(&access, "x", at: .seconds(10)) else { throw CommandFailure("it waits for ever") }
-        for number in 0..<DashboardLimits.guessesOfAll {
-            _ = logIn(&access, "x", "wrong", at: .seconds(100), from: "198.51.100.\(number)")
-        }
-        #expect(logIn(&access, "x", at: .seconds(100), from: "192.0.2.10") == .wait(seconds: 1))
-    }
-
-    @Test func `The rate limiter treats an IPv6 /64 as one client`() {
-        let client = LoginRateLimiter.client(at:)
-        #expect(client("2001:db8:0:1::1") == client("2001:db8:0:1:ffff::2"))
-        #expect(client("2001:db8:0:1::1") != client("2001:db8:0:2::1"))
-        #expect(client("192.0.2.1") != client("192.0.2.2") && client("::ffff:192.0.2.1") != client("::ffff:192.0.2.2"))
     }
 
     /// Login CSRF: a foreign page could log a browser in to a session where the page's owner sees what is typed.
@@ -86,7 +66,7 @@ import Testing
         func isRefused(_ caller: DashboardCaller) -> Bool {
             if case .refused = access.judge(caller) { true } else { false }
         }
-        var other = caller(.login, origin: "http://other.example")
+        var other = caller(.login, origin: "https://other.example")
         #expect(isRefused(other))
         other.origin = nil
         #expect(isRefused(other))
@@ -97,36 +77,55 @@ import Testing
         #expect(isRefused(link))
     }
 
-    @Test func `Configured host names are accepted behind a reverse proxy`() throws {
-        var access = try fresh(hostNames: ["Swarm.example"])
-        func verdict(_ host: String, _ origin: String) -> DashboardGuard.Verdict {
-            access.judge(caller(.login, host: host, origin: origin))
-        }
-        #expect(verdict("swarm.example", "https://swarm.example") == .admitted)
-        #expect(verdict("swarm.example:8443", "https://swarm.example:8443") == .admitted)
-        // A proxy that does not forward the original Host header.
-        #expect(verdict("127.0.0.1:8000", "https://swarm.example") == .admitted)
-        for (host, origin) in [
-            ("other.example", "https://other.example"), ("swarm.example", "https://other.example"),
-            ("127.0.0.1:8000", "https://127.0.0.1:8000"), ("127.0.0.1:8000", "https://swarm.example:3000"),
-            ("swarm.example", "https://swarm.example:3000"),
-        ] {
-            guard case .refused = verdict(host, origin) else { throw CommandFailure("\(host) \(origin)") }
-        }
-        let cookie = access.logIn(
-            Self.password, caller(.login, host: "swarm.example", origin: "https://swarm.example"), session: "one",
-            at: .zero)
-        #expect(
-            cookie == .enters(cookie: "__Host-swarm-8443=one; HttpOnly; SameSite=Strict; Path=/; Secure"))
-        var shown = caller(host: "swarm.example")
-        shown.cookies = ["__Host-swarm-8443": "one"]
-        #expect(access.judge(shown) == .admitted)
+    @Test(arguments: [
+        ("swarm.example", "https://swarm.example", true), ("swarm.example:8443", "https://swarm.example:8443", true),
+        // Proxies that replace `Host`, or drop its port.
+        ("127.0.0.1:8000", "https://swarm.example", true), ("upstream", "https://swarm.example", true),
+        ("panel.example", "https://panel.example:444", true), ("upstream", "https://panel.example", false),
+        ("swarm.example", "https://other.example", false), ("swarm.example", "http://swarm.example", false),
+        ("127.0.0.1:8000", "https://swarm.example:3000", false), ("swarm.example", "https://swarm.example:3000", false),
+        ("other.example", "http://other.example", false),
+    ])
+    func `Behind a reverse proxy, only its own pages log in`(host: String, origin: String, isAdmitted: Bool) throws {
+        var access = try fresh(hostNames: ["swarm.example", "panel.example:444"])
+        #expect((access.judge(caller(.login, host: host, origin: origin)) == .admitted) == isAdmitted)
+    }
+
+    @Test(arguments: [
+        ("192.0.2.5", true), ("192.0.2.6", false), ("172.18.9.1", true), ("172.19.0.1", false), ("127.0.0.1", false),
+        ("fd00::9", true), ("fd01::9", false), ("", false),
+    ])
+    func `Behind a reverse proxy, nobody else is answered`(peer: String, isAdmitted: Bool) throws {
+        let proxies = ["192.0.2.5", "172.18.0.0/16", "fd00::/64"]
+        var access = try DashboardGuard(.sample(hostNames: ["swarm.example"], proxies: proxies))
+        var visitor = caller(.file)
+        visitor.peer = peer
+        #expect((access.judge(visitor) == .admitted) == isAdmitted)
     }
 
     @Test func `With TLS, only an https origin is accepted`() throws {
-        var access = try fresh(isSecure: true)
-        #expect(access.judge(caller(.login, origin: "https://192.0.2.7:8443")) == .admitted)
-        guard case .refused = access.judge(caller(.login)) else { throw CommandFailure("a page without TLS") }
+        var access = try fresh()
+        #expect(access.judge(caller(.login)) == .admitted)
+        guard case .refused = access.judge(caller(.login, origin: "http://192.0.2.7:8443")) else {
+            throw CommandFailure("a page without TLS")
+        }
+    }
+
+    @Test(arguments: [
+        ("Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0", "Firefox on Linux"),
+        (
+            "Mozilla/5.0 (Windows NT 10.0) AppleWebKit/537.36 Chrome/126.0.0.0 Safari/537.36 Edg/126.0",
+            "Edge on Windows"
+        ),
+        (
+            "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 Chrome/126.0 Mobile Safari/537.36",
+            "Chrome on Android"
+        ),
+        ("Mozilla/5.0 (iPhone; CPU iPhone OS 17_5 like Mac OS X) Version/17.5 Safari/604.1", "Safari on iPhone"),
+        ("curl/8.14.1", "curl"), ("<script>", ""),
+    ])
+    func `A session is named after its browser`(userAgent: String, name: String) {
+        #expect(BrowserName.of(userAgent: userAgent) == name)
     }
 
     @Test func `Plain HTTP requests are redirected to HTTPS`() {
@@ -140,30 +139,9 @@ import Testing
             #expect(answer(line).hasPrefix("HTTP/1.1 400 ") && !answer(line).contains("Location"), "\(line)")
         }
     }
-
-    @Test func `A password must match in full, and a short one is rejected`() throws {
-        let password = try DashboardPassword(Self.password + "\n")
-        #expect(password.isSame(as: Self.password))
-        for other in ["", "correct horse batter", "correct horse batterz", Self.password + "c", Self.password + "\n"] {
-            #expect(!password.isSame(as: other), "\(other)")
-        }
-        #expect(throws: CommandFailure.self) { try DashboardPassword("short\n") }
-    }
-
-    @Test func `A password file readable by other users is rejected`() throws {
-        let file = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString)
-        defer { try? FileManager.default.removeItem(at: file) }
-        try Data((Self.password + "\n").utf8).write(to: file)
-        chmod(file.path, 0o644)
-        let failure = #expect(throws: CommandFailure.self) { try DashboardPassword(file: file.path) }
-        #expect(failure?.message.hasSuffix("chmod 600 \(file.path)") == true)
-        chmod(file.path, 0o600)
-        #expect(try DashboardPassword(file: file.path).isSame(as: Self.password))
-        #expect(throws: CommandFailure.self) { try DashboardPassword(file: file.path + ".missing") }
-    }
 }
 
-/// `swarmctl dashboard --password-file`, with curl(1) in place of a browser.
+/// `swarmctl dashboard`, with curl(1) in place of a browser.
 @Suite struct DashboardServiceTests {
     private let curl = CommandLineTool(path: "/usr/bin/curl")
     private static let openssl = CommandLineTool(path: "/usr/bin/openssl")
@@ -179,21 +157,19 @@ import Testing
     }
 
     @Test(hasOpenSSL, .timeLimit(.minutes(5)))
-    func `Over TLS, cluster data is served only while logged in`() async throws {
+    func `Over TLS, cluster data is served only to the browser with the link`() async throws {
         try await FakeEngine.serve { engine in
             let folder = URL(fileURLWithPath: engine.socketPath).deletingLastPathComponent().path
-            let password = folder + "/password"
-            try Data("correct horse battery\n".utf8).write(to: URL(fileURLWithPath: password))
-            chmod(password, 0o600)
             try await makeCertificate("first", in: folder, on: engine)
             // The dashboard runs until the test types Enter.
             let line = """
-                \(CommandLineTool.swarmctl.path) dashboard --listen 127.0.0.1:0 --password-file \(password) \
+                \(CommandLineTool.swarmctl.path) dashboard --listen 127.0.0.1:0 \
                 --tls-cert \(folder)/cert.pem --tls-key \(folder)/key.pem & read word; kill $!
                 """
             let session = try TerminalSession(CommandLineTool(path: "/bin/sh"), ["-c", line], on: engine)
             while !session.text.contains("\n") { try await Task.sleep(for: .milliseconds(5)) }
-            let address = session.text.trimmingCharacters(in: .whitespacesAndNewlines)
+            let link = session.text.trimmingCharacters(in: .whitespacesAndNewlines)
+            let address = String(link.prefix { $0 != "?" })
             #expect(address.hasPrefix("https://127.0.0.1:"), "\(address)")
             let jar = folder + "/cookies"
             func ask(_ path: String, _ options: String...) async throws -> String {
@@ -202,16 +178,12 @@ import Testing
                 let answer = try await curl.run(common + options + [address + path], on: engine)
                 return answer.stdout + answer.stderr
             }
-            #expect(try await ask("") == DashboardFile.pageText)
-            #expect(try await ask("cluster") == "log in first\n")
+            #expect(try await ask("cluster").hasPrefix("open the link"))
             let plain = "http\(address.dropFirst("https".count))"
             let moved = try await curl("-sS", "-w", "%{redirect_url}", plain, on: engine)
             #expect(moved.stdout == address, "\(moved)")
-            #expect(try await ask("login", "-d", #"{"password": "wrong"}"#) == "wrong password\n")
-            #expect(try await ask("login", "-d", #"{"password": "correct horse battery"}"#) == "\n")
-            #expect(try await ask("cluster").contains(#""hasLogin":true"#))
-            #expect(try await ask("logout", "-d", "") == "\n")
-            #expect(try await ask("cluster") == "log in first\n")
+            #expect(try await ask(String(link.dropFirst(address.count)), "-L") == DashboardFile.pageText)
+            #expect(try await ask("cluster").contains(#""hasLogin":false"#))
             try session.type("\r")
             #expect(await session.end() == 0)
         }
@@ -219,20 +191,19 @@ import Testing
 
     @Test func `A stream ends with its session`() async throws {
         try await FakeEngine.serve { engine in
-            let server = DashboardServer(
-                try EngineClient(host: "unix://\(engine.socketPath)", environment: [:]), name: "8000",
-                password: try DashboardPassword("correct horse battery"))
-            func ask(
-                _ method: String, _ path: String, _ body: String = "", cookie: String = ""
-            ) async -> DashboardAnswer {
+            let server = try DashboardServer(
+                .sample(hostNames: ["swarm.example"]), loginSocket: "/nonexistent/login.sock")
+            let seat = DashboardSeat(try EngineClient(host: "unix://\(engine.socketPath)", environment: [:]))
+            server.access.withLock { $0.admit("one", to: seat, at: server.now) }
+            func ask(_ method: String, _ path: String, cookie: String = "") async -> DashboardAnswer {
                 var head = HTTPRequestHead(version: .http1_1, method: HTTPMethod(rawValue: method), uri: path)
-                head.headers = ["Host": "127.0.0.1:8000", "Origin": "http://127.0.0.1:8000", "Cookie": cookie]
-                return await server.answer(to: DashboardRequest(head: head, body: Array(body.utf8)))
+                head.headers = ["Host": "127.0.0.1:8443", "Origin": "https://swarm.example", "Cookie": cookie]
+                return await server.answer(to: DashboardRequest(head: head, address: "127.0.0.1"))
             }
             #expect(await ask("GET", "/events").status == .unauthorized)
-            let login = await ask("POST", "/login", #"{"password": "correct horse battery"}"#)
-            let set = try #require(login.fields.first { $0.0 == "Set-Cookie" }?.1)
-            let cookie = String(set.prefix { $0 != ";" })
+            // A manager that cannot be asked logs nobody out.
+            #expect(await ask("GET", "/events", cookie: "__Host-swarm-8443=other").status == .serviceUnavailable)
+            let cookie = "__Host-swarm-8443=one"
             let events = await ask("GET", "/events", cookie: cookie)
             #expect(events.status == .ok && events.goesOn())
             _ = await ask("POST", "/logout", cookie: cookie)
@@ -260,19 +231,16 @@ import Testing
         }
     }
 
-    @Test func `Passwords do not cross a network unencrypted`() async throws {
+    @Test func `Incomplete options are refused`() async throws {
         try await FakeEngine.serve { engine in
             func refusal(_ options: String...) async throws -> String {
                 let answer = try await CommandLineTool.swarmctl.run(["dashboard"] + options, on: engine)
                 #expect(answer.status == 1, "\(answer)")
                 return answer.stderr
             }
-            let text = try await refusal("--listen", "0.0.0.0:0", "--password-file", "password")
-            #expect(text.contains("--tls-cert FILE --tls-key FILE") && text.contains("--host-name NAME"), "\(text)")
             #expect(try await refusal("--tls-cert", "cert.pem").contains("must be used together"))
-            let missing = engine.socketPath + ".password"
-            #expect(try await refusal("--password-file", missing).contains("cannot read the password in \(missing)"))
             #expect(try await refusal("--host-name", "https://swarm.example").contains("without https://"))
+            #expect(try await refusal("enable", "--host-name", "swarm.example").contains("--trusted-proxy"))
         }
     }
 }

@@ -1,8 +1,10 @@
+import ClusterModel
 import DockerSchema
 import EngineFakes
 import Foundation
 import NIOCore
 import NIOHTTP1
+import Synchronization
 import Testing
 
 @testable import Dashboard
@@ -23,7 +25,7 @@ import Testing
         func post(_ path: String, _ body: String = "") async -> DashboardAnswer {
             var head = HTTPRequestHead(version: .http1_1, method: .POST, uri: path)
             for (name, value) in headers { head.headers.add(name: name, value: value) }
-            return await server.answer(to: DashboardRequest(head: head, body: Array(body.utf8)))
+            return await server.answer(to: DashboardRequest(head: head, body: Array(body.utf8), address: "127.0.0.1"))
         }
 
         /// Disconnects without a close frame when `body` returns.
@@ -123,9 +125,9 @@ import Testing
             let run = try await CommandLineTool.swarmctl(
                 "run", "-d", "--name", container, "web:1", "sleep", "300", on: fake)
             try #require(run.status == 0, "\(run)")
-            let server = DashboardServer(
-                engine, name: "test", password: try DashboardPassword("correct horse battery"),
-                hostNames: ["swarm.example"])
+            let server = try DashboardServer(
+                .sample(hostNames: ["swarm.example"]), loginSocket: "/nonexistent/login.sock")
+            server.access.withLock { $0.admit("one", to: DashboardSeat(engine), at: server.now) }
             let (ports, listening) = AsyncStream.makeStream(of: Int.self)
             let serving = Task {
                 defer { listening.finish() }
@@ -133,12 +135,11 @@ import Testing
             }
             defer { serving.cancel() }
             let port = try #require(await ports.first { _ in true })
-            var browser = Browser(
+            let browser = Browser(
                 server: server, engine: engine, port: port, task: task.ID,
-                headers: ["Host": "127.0.0.1:\(port)", "Origin": "http://127.0.0.1:\(port)"])
-            let login = await browser.post("/login", #"{"password": "correct horse battery"}"#)
-            let cookie = try #require(login.fields.first { $0.0 == "Set-Cookie" }?.1)
-            browser.headers["Cookie"] = String(cookie.prefix { $0 != ";" })
+                headers: [
+                    "Host": "swarm.example", "Origin": "https://swarm.example", "Cookie": "__Host-swarm-8443=one",
+                ])
             try await body(browser)
             try await engine.send("DELETE", ["containers", container], [("force", "1")])
         }
@@ -210,13 +211,13 @@ import Testing
     @Test func `A shell needs the cookie, the dashboard's own origin and host, and a WebSocket`() async throws {
         try await withBrowser { browser in
             let cases: [([String: String?], Int)] = [
-                (["Cookie": nil], 401), (["Cookie": "swarm-test=wrong"], 401), (["Origin": nil], 403),
-                (["Origin": "http://127.0.0.1:1"], 403), (["Origin": "null"], 403),
+                (["Cookie": nil], 401), (["Cookie": "swarm-8443=one"], 401), (["Origin": nil], 403),
+                (["Origin": "https://swarm.example:1"], 403), (["Origin": "null"], 403),
                 (["Sec-Fetch-Site": "same-site"], 403),
                 (["Host": "other.example", "Origin": "http://other.example"], 403), (["Upgrade": nil], 400),
                 (["Sec-WebSocket-Key": nil], 400), (["Sec-WebSocket-Version": "8"], 400),
                 // A reverse proxy that replaces `Host`.
-                (["Origin": "https://swarm.example"], 101),
+                (["Host": "127.0.0.1:8000"], 101),
             ]
             for (changes, status) in cases {
                 let head = try await browser.open("/tasks/none/shell?columns=80&rows=24", changing: changes) { $0.head }
