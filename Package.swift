@@ -589,8 +589,8 @@ let shells: [Target] = [
     module(
         "MachineSetup",
         [
-            "ClusterModel", "LinuxSystem", "DockerSchema", "FirewallRules", "HostCheck", "SwarmClient", argumentParser,
-            nioCore,
+            "Primitives", "ClusterModel", "LinuxSystem", "DockerSchema", "FirewallRules", "HostCheck", "SwarmClient",
+            argumentParser, nioCore,
         ],
         for: .none),
     module(

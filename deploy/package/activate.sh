@@ -22,8 +22,8 @@ install)
         say_how_to_replace "$unit" "$program"
         exit
     fi
-    # Restart the services, which still run the old programs. Containers keep running.
-    systemctl try-restart swarm-dashboard || true
+    end_dashboard_unit
+    # Restart the daemon, which still runs the old program. Containers keep running.
     case $(systemctl is-active swarmd || true) in
     inactive | failed) echo "Next: systemctl enable --now swarmd && swarmctl init" ;;
     *) systemctl restart swarmd ;;

@@ -82,6 +82,20 @@ end_services() {
     systemctl stop "$@" || true
 }
 
+# For 0.9.0: stops and disables its swarm-dashboard.service, whose options swarmctl no longer has, and says what to run.
+end_dashboard_unit() {
+    link=/etc/systemd/system/multi-user.target.wants/swarm-dashboard.service
+    [ -L $link ] || systemctl --quiet is-active swarm-dashboard.service 2>/dev/null || return 0
+    systemctl stop swarm-dashboard.service 2>/dev/null || true
+    rm -f $link
+    cat >&2 <<END
+swarm-dashboard.service and its shared password are gone. Once all nodes are upgraded, run one of these commands,
+which prints a link for the first personal login:
+    swarmctl dashboard enable    # at https://MANAGER:8443
+    swarmctl dashboard enable --listen 127.0.0.1:8000 --host-name swarm.example.com    # behind your own reverse proxy
+END
+}
+
 # Applies the inotify limits from sysctl.d, including the administrator's, but never lowers a current value.
 raise_limits() {
     before=$(cd /proc/sys/fs/inotify && grep . max_user_instances max_user_watches)

@@ -108,7 +108,8 @@ install_archive() {
     /usr/local/lib/swarm/sshd-setup on || true
     raise_limits
     systemctl daemon-reload
-    if [ -e $unfinished ]; then systemctl enable --now swarmd; else systemctl try-restart swarmd swarm-dashboard; fi
+    end_dashboard_unit
+    if [ -e $unfinished ]; then systemctl enable --now swarmd; else systemctl try-restart swarmd; fi
     rm -f $unfinished
     echo "swarmd is installed. On a new machine, continue with \`swarmctl init\` or \`swarmctl join TOKEN\`."
 }

@@ -75,12 +75,16 @@ package struct ClusterUpgrade {
         for node in pending { try ClusterUpgrade.checkMajority(restarting: node, among: expected) }
     }
 
-    /// Prints the firewall rules that take effect with the package, and returns whether there are any.
-    package func announceFirewallRules() async throws -> Bool {
+    /// Prints the firewall rules that take effect with the package and the unit that it ends, and returns whether there
+    /// are any.
+    package func announceSideEffects() async throws -> Bool {
         var affected = pending.map { machine($0.id) }
         try await affected.update { machine in
             let found = try await ClusterSetup.hostFindings(of: machine) { $0 == .overrides }
             machine.findings = found.map { MachineFinding(severity: .warning, message: $0.message, remedy: $0.remedy) }
+            if let end = machine.facts.endOfDashboardUnit(with: machine.staged?.version ?? "") {
+                machine.findings.append(end)
+            }
         }
         affected.printFindings()
         return affected.contains { !$0.findings.isEmpty }

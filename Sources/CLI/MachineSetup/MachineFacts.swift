@@ -1,5 +1,7 @@
+import ClusterModel
 import FirewallRules
 import HostCheck
+import Primitives
 import SwarmClient
 
 /// The state of a machine before anything is changed. Pure.
@@ -28,6 +30,8 @@ package struct MachineFacts: Hashable, Sendable {
     /// The program that swarmd.service starts; nil without that unit.
     var program: String?
     var version = ""
+    // For 0.9.0: whether swarm-dashboard.service is enabled.
+    var hasDashboardUnit = false
     var addresses: [Address] = []
 
     init() {}
@@ -47,6 +51,7 @@ package struct MachineFacts: Hashable, Sendable {
             case "systemd": hasSystemd = true
             case "apt": hasApt = true
             case "readonly": isLocalReadOnly = true
+            case "dashboard": hasDashboardUnit = true
             case "identity": hasIdentity = true
             case "free": freeBytes = Int64(value).map { min(max($0, 0), .max >> 10) << 10 }
             case "dpkg": packageState = ["not-installed", "config-files"].contains(value) ? "" : value
@@ -82,6 +87,17 @@ package struct MachineFacts: Hashable, Sendable {
         return .problem(
             "/var/cache has \(Humanize.size(freeBytes)) free, and the installation needs \(Humanize.size(needed))",
             "Make room there; on a node, `swarmctl image prune` may do so")
+    }
+
+    /// The warning that this version ends the machine's swarm-dashboard.service.
+    func endOfDashboardUnit(with version: String) -> MachineFinding? {
+        guard hasDashboardUnit, EngineVersion(version).map({ $0 >= StateFormat.since }) == true else { return nil }
+        return MachineFinding(
+            severity: .warning,
+            message: "the upgrade stops and disables swarm-dashboard.service, and its shared password no longer works",
+            remedy:
+                "Afterwards run \(Remedy.enableDashboard), or behind your own reverse proxy \(Remedy.proxyDashboard). It "
+                + "prints a link for the first personal login")
     }
 
     /// Why no package can work here.

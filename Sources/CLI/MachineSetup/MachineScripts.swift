@@ -48,6 +48,7 @@ package enum MachineScripts {
             echo "program $(systemctl show --property ExecStart --value swarmd.service | sed -n 's/^{ path=\\([^ ]*\\).*/\\1/p')"
             echo "version $(swarmctl --version | sed 's/.* //')"
         fi
+        if systemctl --quiet is-enabled swarm-dashboard.service 2>/dev/null; then echo dashboard; fi
         ip -o address show scope global 2>/dev/null | while read -r _ link _ address _; do echo "address $link ${address%/*}"; done
         """
 
@@ -133,13 +134,19 @@ package enum MachineScripts {
             systemd-sysusers swarmd.conf
             [ ! -x $prefix/lib/swarm/sshd-setup ] || $prefix/lib/swarm/sshd-setup on || :
             systemctl daemon-reload
-            \(isFirst ? "systemctl restart systemd-sysctl || :" : "systemctl try-restart swarm-dashboard || :")
+            \(isFirst ? "systemctl restart systemd-sysctl || :" : endDashboardUnit)
             """
         return (kind == .deb ? debian : archive) + """
 
             [ "/proc/$(\(mainProcess))/exe" -ef \(folder)/swarmd ] || systemctl restart --no-block swarmd
             """
     }
+
+    // For 0.9.0: its unit would restart for ever, unless this installation is the way back to it.
+    private static let endDashboardUnit = """
+        $prefix/bin/swarmctl dashboard open --help | grep -q -e --password-file ||
+            systemctl disable --now swarm-dashboard.service 2>/dev/null || :
+        """
 
     /// Copies the unpacked archive to `$prefix` below `$root`, to the same places as ``FirstBootScript``. No file is
     /// replaced before all are written, so a full disk leaves the former programs whole.

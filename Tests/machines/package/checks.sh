@@ -68,7 +68,6 @@ first_start() {
     does "it is installed" apt-get install -y ./first.deb
     same "its service runs" active "$(systemctl is-active swarmd)"
     same "it runs after the next start" enabled "$(systemctl is-enabled swarmd)"
-    same "the dashboard does not, before it has a password" disabled "$(systemctl is-enabled swarm-dashboard)"
     same "the group swarm may use its socket" "swarm 660" "$(stat -c '%G %a' /run/swarm/swarm.sock)"
     same "docker is swarmctl where there is no other" swarmctl "$(readlink /usr/bin/docker)"
     does "its manual is there" test -e /usr/share/man/man1/swarmctl-service-create.1.gz
@@ -104,8 +103,9 @@ first_start() {
     went_on "containers went on during the upgrade"
     comes_true "settings stay" 30 offers_metrics
     same "higher limits stay" "20000 3000000" "$(cd /proc/sys/fs/inotify && echo "$(cat max_user_instances) $(cat max_user_watches)")"
-    same "the dashboard is of the new package" "active /usr/bin/swarmctl" \
-        "$(systemctl is-active swarm-dashboard) $(program swarm-dashboard)"
+    comes_true "the dashboard answers again" 60 shows_dashboard
+    same "the unit of 0.9.0 is stopped and disabled" "inactive absent" \
+        "$(systemctl is-active swarm-dashboard) $([ -L $old_link ] || echo absent)"
     does "the same version is installed again" apt-get install -y --reinstall ./second.deb
     went_on "containers went on once more"
     phase "a daemon that cannot start"
@@ -123,14 +123,19 @@ first_start() {
     systemctl reboot
 }
 
+old_link=/etc/systemd/system/multi-user.target.wants/swarm-dashboard.service
+shows_dashboard() { curl -sSfk -o /dev/null "https://$(hostname):8443/"; }
+
 # As docs/cluster/dashboard.md has it.
 the_dashboard() {
     phase "the dashboard"
-    (umask 077 && openssl rand -base64 18 >/etc/swarm/dashboard.password)
-    does "a certificate" openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -subj "/CN=$(hostname)" \
-        -addext "subjectAltName=DNS:$(hostname)" -keyout /etc/swarm/dashboard.key -out /etc/swarm/dashboard.crt
-    does "it is started for good" systemctl enable --now swarm-dashboard
-    comes_true "it answers" 60 curl -sSf --cacert /etc/swarm/dashboard.crt -o /dev/null "https://$(hostname):8443/"
+    does "it is enabled" swarmctl dashboard enable
+    comes_true "it answers" 60 shows_dashboard
+    # For 0.9.0: a stand-in for its unit, which the upgrade ends.
+    printf '[Service]\nExecStart=/bin/sleep 1d\n[Install]\nWantedBy=multi-user.target\n' \
+        >/run/systemd/system/swarm-dashboard.service
+    systemctl daemon-reload
+    does "a unit as in 0.9.0" systemctl enable --now swarm-dashboard
 }
 
 second_start() {

@@ -6,6 +6,7 @@ package import EngineCore
 import EnginePorts
 package import HTTPTypes
 package import HummingbirdCore
+import LinuxSystem
 import Primitives
 import Problems
 
@@ -30,7 +31,7 @@ package enum ProblemRoute: SubjectRoute {
         }
         try await api.write { tables in
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
-            let current = Advice.all(in: tables, now: api.cluster.now())
+            let current = api.advice(in: tables)
             try stored.setDismissal(isDismissed, of: exchange.query["id"] ?? "", among: current)
             return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: false)]
         }
@@ -39,6 +40,10 @@ package enum ProblemRoute: SubjectRoute {
 }
 
 extension ClusterAPI {
+    fileprivate func advice(in tables: ClusterTables) -> [Advice] {
+        Advice.all(in: tables, now: cluster.now(), hasSharedPassword: File.exists(Advice.sharedPasswordPath))
+    }
+
     fileprivate func problemList(since: Timestamp?) async throws -> Docker.ProblemList {
         let membership = await cluster.membership()
         if let refusal = DockerTexts.refusal(of: membership) {
@@ -72,7 +77,7 @@ extension ClusterAPI {
         if !closed.isEmpty { list.Maintenance = closed.sorted { $0.Stack < $1.Stack } }
         let stopped = tables.stacks.sorted.filter { $0.stoppedAt != nil && caller.rights.mayView($0.name) }
         if !stopped.isEmpty { list.Stopped = stopped.map(\.name).sorted() }
-        list.Advice = Advice.all(in: tables, now: cluster.now()).filter { caller.rights.mayView($0.stack) }
+        list.Advice = advice(in: tables).filter { caller.rights.mayView($0.stack) }
             .map { Docker.ClusterAdvice($0, in: tables) }
         if let since { list.addHistory(since: since, for: caller.rights, in: tables) }
         return list

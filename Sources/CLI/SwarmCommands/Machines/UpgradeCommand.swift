@@ -40,7 +40,7 @@ struct UpgradeCommand: NodeVisitingCommand {
     var keyFile: String?
     @Option(help: "Time that a node has to return") var timeout = "2m"
     @Flag(help: "Check the nodes and show the steps, but change nothing") var dryRun = false
-    @Flag(name: .shortAndLong, help: "Do not ask about firewall rules, or before the last node") var yes = false
+    @Flag(name: .shortAndLong, help: "Do not ask after warnings, or before the last node") var yes = false
 
     func run(_ first: EngineClient) async throws {
         let limit = Duration.nanoseconds(try FlagValue.duration(timeout))
@@ -71,12 +71,12 @@ struct UpgradeCommand: NodeVisitingCommand {
         let time = Date.ISO8601FormatStyle(dateSeparator: .omitted, timeSeparator: .omitted).format(Date())
         let file = backup ?? "swarm-\(time).backup"
         let keyPath = try keyFile ?? store.path("swarmctl-backup.key")
-        let affectsFirewalls = try await upgrade.announceFirewallRules()
+        let hasWarnings = try await upgrade.announceSideEffects()
         Console.line("Steps:\n  back up the cluster to \(file), with the key in \(keyPath)")
         for line in upgrade.steps { Console.line("  " + line) }
         if dryRun { return Console.line("Nothing was changed.") }
-        if affectsFirewalls, !yes, isatty(STDIN_FILENO) == 1,
-            try !Console.confirms("Upgrade with these firewalls? [y/N] ")
+        if hasWarnings, !yes, isatty(STDIN_FILENO) == 1,
+            try !Console.confirms("Upgrade despite these warnings? [y/N] ")
         {
             throw CommandFailure("nothing was changed")
         }

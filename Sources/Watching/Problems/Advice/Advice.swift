@@ -30,6 +30,7 @@ package struct Advice: Hashable, Sendable {
         case refusedFork = "refused-fork"
         case refusedHost = "refused-host"
         case takenPort = "taken-port"
+        case removedDashboard = "removed-dashboard"
         case renamedNode = "renamed-node"
         case repeatedWork = "repeated-work"
         case sharedAccount = "shared-account"
@@ -55,7 +56,9 @@ package struct Advice: Hashable, Sendable {
     var id: String { "\(kind.rawValue)/\(subject)" }
 
     /// All advice, also the dismissed, sorted by id.
-    package static func all(in tables: ClusterTables, now: Timestamp) -> [Advice] {
+    ///
+    /// - Parameter hasSharedPassword: whether the manager that is asked has the file ``sharedPasswordPath``.
+    package static func all(in tables: ClusterTables, now: Timestamp, hasSharedPassword: Bool = false) -> [Advice] {
         let lists: [[Advice]] = [
             localRepositories(in: tables), shortfalls(in: tables), severalNodes(in: tables),
             noBackup(in: tables), newerImages(in: tables),
@@ -64,7 +67,7 @@ package struct Advice: Hashable, Sendable {
             findings(in: tables), refusedHosts(in: tables), takenPorts(in: tables),
             crashes(in: tables, now: now), renamedNodes(in: tables), leftFolders(in: tables, now: now),
             openPorts(in: tables), repeatedWork(in: tables), sharedAccounts(in: tables), twinWriters(in: tables),
-            unheardNodes(in: tables, now: now),
+            unheardNodes(in: tables, now: now), hasSharedPassword ? removedDashboard(in: tables) : [],
         ]
         return lists.joined().sorted { $0.id < $1.id }
     }

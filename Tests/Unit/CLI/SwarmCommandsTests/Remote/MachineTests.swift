@@ -18,6 +18,13 @@ struct MachineTests {
         #expect(Array(output.utf8) == Array(text.utf8))
     }
 
+    @Test func `An upgrade names an enabled swarm-dashboard, unless the package still has it`() {
+        let facts = MachineFacts("dashboard\n", now: 0)
+        #expect(facts.endOfDashboardUnit(with: "0.10.0")?.remedy.contains("swarmctl dashboard enable") == true)
+        #expect(facts.endOfDashboardUnit(with: "0.9.0") == nil)
+        #expect(MachineFacts("", now: 0).endOfDashboardUnit(with: "0.10.0") == nil)
+    }
+
     @Test func brokenNodesComeFirstAndTheLeaderLast() {
         let nodes = [
             manager("a", leads: true), manager("b"), UpgradeNode(id: "c", name: "c", version: "0.4.0"),
