@@ -151,7 +151,7 @@ def client_image(manager, laptop):
         (home / name).write_text(text, newline="\r\n")
     run("deploy/examples/web/image.sh", home / project)
     shutil.copy(shutil.which("docker"), home)
-    function = re.search(r"```sh\n(.*?)```", Path("docs/start/laptops.md").read_text(), re.DOTALL)[1]
+    function = re.search(r"```sh\n(.*?)```", Path("docs/start/laptop.md").read_text(), re.DOTALL)[1]
     laptop.sh("chmod -R 777 /home/ann && chown -R admin /home/ann")
 
     def type_in(command):

@@ -562,7 +562,7 @@ class Speed(ComposeCase):
 
 
 class Guide(ComposeCase):
-    PAGE = "docs/start/compose.md"
+    PAGE = "docs/start/from-compose.md"
     images = ("postgres:15", "box:1")
     machine_options = {"is_manager": False}
 
