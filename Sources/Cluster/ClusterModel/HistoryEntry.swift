@@ -59,7 +59,7 @@ extension HistoryEntry: StructMessage {
     }
 }
 
-/// The limits of the history. `docs/cluster/status.md` names them.
+/// The limits of the history. `docs/cluster/monitoring.md` names them.
 public enum HistoryLimits {
     public static let age = Duration.seconds(30 * 86_400)
     public static let entries = 1000

@@ -1,4 +1,4 @@
-/// Limits of the front door's proxy. docs/apps/http.md lists those that users meet.
+/// Limits of the front door's proxy. docs/apps/proxy.md lists those that users meet.
 package enum ProxyLimits {
     /// A request's or response's head must fit into the buffer, less the room for the headers that are added.
     static let bufferBytes = 32 << 10

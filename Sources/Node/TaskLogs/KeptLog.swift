@@ -2,7 +2,7 @@ package import ClusterModel
 package import NodeExchange
 package import Primitives
 
-/// The limits of the logs that outlive their containers. `docs/apps/logs.md` names them.
+/// The limits of the logs that outlive their containers. `docs/cluster/monitoring.md` names them.
 public enum KeptLogLimits {
     static let age = Duration.seconds(7 * 86_400)
     /// Only the end of a longer log is kept.

@@ -1,4 +1,4 @@
-/// The limits of checks and updates of images. `docs/apps/current-images.md` names those that users meet.
+/// The limits of checks and updates of images. `docs/apps/image-updates.md` names those that users meet.
 public enum ImageUpdateLimits {
     /// How long a check begins new requests: one that a user waits for, and one of the leader.
     public static let requestedCheckTime = Duration.seconds(30)

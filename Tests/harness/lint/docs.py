@@ -97,12 +97,12 @@ compose = (root / "docs/reference/compose.md").read_text()
 faults += [f"docs/reference/compose.md: the key {key} is missing" for key in keys if not re.search(rf"`{key}\b", compose)]
 
 daemon = (root / "Sources/Daemon/swarmd/Swarmd.swift").read_text()
-reference = (root / "docs/reference/commands.md").read_text()
+reference = (root / "docs/reference/daemon.md").read_text()
 for option in re.findall(r"@(?:Option|Flag)(.*?\bvar \w+)", daemon, flags=re.S):
     own = re.search(r'name: \.customLong\("([^"]+)"', option)
     name = own.group(1) if own else re.sub(r"([A-Z])", r"-\1", option.split()[-1]).lower()
     if f"`--{name}`" not in reference:
-        faults.append(f"docs/reference/commands.md: the option --{name} of swarmd is missing")
+        faults.append(f"docs/reference/daemon.md: the option --{name} of swarmd is missing")
 
 print("\n".join(faults), end="\n" if faults else "")
 sys.exit(1 if faults else 0)

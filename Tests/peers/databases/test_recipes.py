@@ -64,7 +64,7 @@ class RecipeCase(LabCase):
 
     def page(self, section: str, *replacements: tuple[str, str]) -> list[Step]:
         repository = ("/mnt/backup", str(self.folder / "backup"))
-        return [*read_page("docs/data/database.md", [repository, *replacements], [section])]
+        return [*read_page("docs/data/databases.md", [repository, *replacements], [section])]
 
     def loading(self, version: int, volume: str) -> list[Step]:
         """The steps that load a dump, beginning with the edit that the page describes."""

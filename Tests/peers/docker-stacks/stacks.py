@@ -80,7 +80,7 @@ def path(text): return text.rstrip("/") or text[:1]
 
 def unversioned(name):
     """Strips the content hash that swarmctl appends to secret and config names to trigger service updates
-    (docs/reference/services.md)."""
+    (docs/reference/behaviour.md)."""
     return re.sub(r"-[0-9a-f]{8}$", "", name)
 
 
@@ -89,7 +89,7 @@ SPELLINGS = {
     "Image": image, "Source": path, "Target": path, "SecretName": unversioned, "ConfigName": unversioned,
     "Constraints": lambda texts: [re.sub(r"\s*([!=]=)\s*", r"\1", text) for text in texts],
     # Drop swarmctl's own labels: the content hash of a config with a user-given name, and the mode in which a service's
-    # name resolves (docs/apps/networks.md), the group of services that share files (docs/apps/placement.md), and the
+    # name resolves (docs/apps/networks.md), the group of services that share files (docs/apps/scaling.md), and the
     # alias that comes from container_name.
     "Labels": lambda labels: {name: text for name, text in labels.items()
                               if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group",

@@ -481,7 +481,7 @@ class CurrentImagesGuide(GuideCase):
         for image in ("web:2", "cache:7.2"):
             registry.publish(image)
         self.addCleanup(self.swarmctl, "stack", "rm", "shop")
-        steps = read_page("docs/apps/current-images.md", [("registry.example", registry.host)])
+        steps = read_page("docs/apps/image-updates.md", [("registry.example", registry.host)])
         first = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "outdated" in step.text)
         follow(steps[:first], self.folder, self.variables())
         for image in ("web:2", "cache:7.4", "cache:8.0"):

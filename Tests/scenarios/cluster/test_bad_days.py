@@ -1,4 +1,4 @@
-"""Each row of the table in docs/cluster/recovery.md happens to a stack, whose volume starts on n2."""
+"""Each row of the table in docs/data/restore.md happens to a stack, whose volume starts on n2."""
 
 import itertools
 import re
@@ -29,7 +29,7 @@ class Row(StrEnum):
 
 def table() -> list[list[str]]:
     """The cells of each row: what happened, what you see, what you type, and what is lost."""
-    lines = (ROOT / "docs/cluster/recovery.md").read_text().partition("\n| what happened")[2].splitlines()[2:]
+    lines = (ROOT / "docs/data/restore.md").read_text().partition("\n| what happened")[2].splitlines()[2:]
     rows = itertools.takewhile(lambda line: line.startswith("|"), lines)
     return [[cell.strip() for cell in row.strip("|").split("|")] for row in rows]
 

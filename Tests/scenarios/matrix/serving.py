@@ -1,4 +1,4 @@
-"""Updates that listen late, elsewhere or never: docs/reference/services.md, "When a task receives traffic"."""
+"""Updates that listen late, elsewhere or never: docs/reference/behaviour.md, "When a task receives traffic"."""
 
 import contextlib
 import functools

@@ -36,7 +36,7 @@ class LongGuides(GuideCase):
     budget_seconds = 400
 
     def test_readiness(self) -> None:
-        self.follow("docs/apps/readiness.md")
+        self.follow("docs/apps/health-checks.md")
 
     def test_autoscaling(self) -> None:
         self.follow("docs/apps/autoscaling.md")
@@ -79,7 +79,7 @@ class LongGuides(GuideCase):
             "Restore a backup",
             "Move it for maintenance",
         )
-        steps = read_page("docs/data/database.md", [("/mnt/backup", str(self.folder / "backup"))], sections)
+        steps = read_page("docs/data/databases.md", [("/mnt/backup", str(self.folder / "backup"))], sections)
         follow(steps, self.folder, self.variables())
 
 

@@ -22,13 +22,13 @@ class ServiceGuides(GuideCase):
         self.follow("docs/apps/deployments.md")
 
     def test_placement(self) -> None:
-        self.follow("docs/apps/placement.md")
+        self.follow("docs/apps/scaling.md")
 
     def test_networks(self) -> None:
         self.follow("docs/apps/networks.md")
 
     def test_http(self) -> None:
-        self.follow("docs/apps/http.md")
+        self.follow("docs/apps/proxy.md")
 
 
 @slow
@@ -49,7 +49,7 @@ class StandbyGuide(GuideCase):
     workers = 2
 
     def test_standby(self) -> None:
-        self.follow("docs/data/standby.md", ("ssh://root@$node", self.bed.socket("$node")))
+        self.follow("docs/data/failover.md", ("ssh://root@$node", self.bed.socket("$node")))
         # The page ends with restarting the node, which then gets the next copy.
         (stopped,) = {"n2", "n3"} - {self.swarmctl("service", "ps", *RUNNING_NODES, "shop_web").text}
         self.kill(stopped)

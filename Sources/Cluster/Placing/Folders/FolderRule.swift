@@ -4,7 +4,7 @@ import LoopCore
 public import NodeExchange
 import Primitives
 
-/// The rule for one path of a task: the section "Folders of a node" of `docs/apps/placement.md`.
+/// The rule for one path of a task, as `docs/data/volumes.md` describes it.
 struct FolderRule {
     enum Verdict: Equatable {
         case use

@@ -4,7 +4,7 @@ import LoopCore
 import Primitives
 
 /// A path of one node with all that bind it, or an anonymous volume of plain containers. It has the rules of the table
-/// in "The backups of a recovery kit" of `docs/data/backups.md`.
+/// in `docs/data/backups.md`.
 private struct BoundData {
     let name: String
     let source: BoundSource?

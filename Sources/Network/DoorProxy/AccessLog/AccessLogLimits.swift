@@ -1,4 +1,4 @@
-/// Limits of the front door's access log. docs/apps/http.md lists those that users meet.
+/// Limits of the front door's access log. docs/apps/proxy.md lists those that users meet.
 enum AccessLogLimits {
     /// The proxy cuts these parts of a request before it escapes them, which takes up to six bytes for each.
     static let hostBytes = 255

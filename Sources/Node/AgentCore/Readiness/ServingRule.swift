@@ -3,7 +3,7 @@ import Primitives
 
 /// Decides whether a new task whose checks pass takes clients, and whether it counts against its version.
 ///
-/// `docs/reference/services.md` has the same rule as a table.
+/// `docs/reference/behaviour.md` has the same rule as a table.
 struct ServingRule: Sendable {
     struct Verdict: Hashable, Sendable {
         var takesClients: Bool

@@ -3,7 +3,7 @@ import ClusterState
 import Primitives
 
 /// Checks replicas that have volumes of their own, and no `x-sticky`. Each keeps its data, except in the cases of "A volume
-/// for each replica" in docs/apps/placement.md. ``DataChecker`` follows sticky replicas.
+/// for each replica" in docs/data/volumes.md. ``DataChecker`` follows sticky replicas.
 struct ReplicaChecker {
     /// The data that a replica last ran on at one mount.
     struct Home {

@@ -1,4 +1,4 @@
-/// The limits of notifications. `docs/cluster/notifications.md` names those that users meet.
+/// The limits of notifications. `docs/cluster/monitoring.md` names those that users meet.
 enum NotificationLimits {
     static let receivers = 16
     static let nameBytes = 63

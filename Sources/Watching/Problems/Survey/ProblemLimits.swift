@@ -1,4 +1,4 @@
-/// The thresholds of the list of problems. `docs/cluster/status.md` names those that users meet.
+/// The thresholds of the list of problems. `docs/cluster/monitoring.md` names those that users meet.
 enum ProblemLimits {
     /// Nodes that the problem of an unfinished upgrade names.
     static let namedNodes: Int = 5

@@ -3,7 +3,7 @@ import ClusterState
 import LoopCore
 import Primitives
 
-/// The rule for the data of one mount: the table "Which data a task starts on" of `docs/reference/services.md`.
+/// The rule for the data of one mount: the table "Which data a task starts on" of `docs/reference/behaviour.md`.
 struct DataRule {
     /// A mount, and what the managers have stored about its data.
     struct Claim {
