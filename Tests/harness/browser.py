@@ -6,6 +6,7 @@ exits with 1 and the page's text.
 The script can `await devTools(method, parameters, file)`, which calls Chrome's DevTools protocol. With `file`, the
 answer's `data`, such as a screenshot, is written there.
 
+With SELF_SIGNED, the browser accepts any certificate.
 With PAGE_FILES, the files of that folder replace those that the server has embedded, so they are tried without a build.
 With PAGE_XTERM, the xterm.js of that folder replaces the embedded one. Tests/peers/xterm.sh gets both versions."""
 import base64
@@ -53,6 +54,8 @@ class Browser:
     def __init__(self, folder):
         self.files = replacements()
         options = OPTIONS + (REPLACING_OPTIONS if self.files else [])
+        if os.environ.get("SELF_SIGNED"):
+            options.append("--ignore-certificate-errors")
         ends = [fcntl.fcntl(end, fcntl.F_DUPFD, FIRST_FREE) for end in os.pipe() + os.pipe()]
 
         def place():

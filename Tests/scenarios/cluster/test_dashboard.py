@@ -1,18 +1,15 @@
 """People manage an application in the dashboard, in Chromium. Their clicks are in `dashboard/application.js`."""
 
 import json
-import re
 import shlex
 import shutil
-import subprocess
 import unittest
 
-from dashboard import BROWSER, PICTURES, SCRIPTS
+from dashboard import ENABLED, ENABLED_BROWSER, PASSWORD, PICTURES, SCRIPTS, add_login
 
 from harness import IMAGE, LabCase, slow
 from harness.distribution import Distribution
 
-PASSWORD = "correct horse battery"
 VALUE = "hunter \"a\" 'b' $HOME ${X} $$ \\n ü\n<img id=markup src=x> # end"
 PAGE = "</textarea><h1 id=markup>Back at 5 — 100% \"sure\" $HOME</h1>"
 
@@ -25,23 +22,15 @@ class ApplicationInTheDashboard(LabCase):
 
     def setUp(self) -> None:
         PICTURES.mkdir(parents=True, exist_ok=True)
-        self.write("password", PASSWORD).chmod(0o600)
-        # Tickets are redeemed at a socket that only the node sees.
-        on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
-        command = [*on_node, self.lab.swarmctl, "dashboard", "--password-file", self.folder / "password"]
-        server = self.spawn(command, stderr=subprocess.STDOUT, text=True)
-        self.link = next(filter(None, (re.search(r"http://127\.0\.0\.1:\S+", line) for line in server.stdout)))[0]
 
     def browse(self, story: str, tab: str = "", role: str = "") -> str:
         """Logs in at the tab's address: with a role for the stack, or else as an administrator."""
         given = {"story": story, "stack": self.name, "pictures": str(PICTURES)}
         given |= {"value": VALUE, "page": PAGE, "password": PASSWORD}
-        if role:
-            self.swarmctl("user", "add", "-q", story, f"--{role}", self.name)
-            given["ticket"] = self.swarmctl("user", "ticket", story).text
+        add_login(self, story, *((f"--{role}", self.name) if role else ("--admin",)))
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "application.js"))
         return self.on(
-            "n1", BROWSER, self.folder / story, f"{self.link}#/stacks/{self.name}{tab}",
+            "n1", *ENABLED_BROWSER, self.folder / story, f"{ENABLED}#/stacks/{self.name}{tab}",
             input=f"const given = {json.dumps(given)};\n{script}").text
 
     def site(self, **keys: object) -> None:

@@ -4,11 +4,11 @@ import json
 import shutil
 import unittest
 
-from harness import IMAGE, ROOT, slow
+from dashboard import ENABLED, ENABLED_BROWSER, PASSWORD, SCRIPTS, add_login
+
+from harness import IMAGE, slow
 from harness.apps import AppCase
 
-SCRIPTS = ROOT / "Tests/scenarios/dashboard"
-BROWSER = ROOT / "Tests/harness/browser.py"
 # In pixels.
 DESKTOP, PHONE = 1280, 390
 
@@ -18,13 +18,15 @@ DESKTOP, PHONE = 1280, 390
 class ClusterInTheDashboard(AppCase):
     budget_seconds = 200
 
-    def browse(self, story: str, *options: object, width: int = 0) -> str:
-        """Starts `swarmctl dashboard` with the options, and returns the story's result."""
-        server = self.background("n1", self.lab.swarmctl, "dashboard", *options)
-        link = self.until("the link is printed", lambda: server.output.startswith("http://") and server.output.strip())
+    def browse(self, story: str, link: str = "", width: int = 0) -> str:
+        """Opens the link, or else that of a new `swarmctl dashboard`, and returns the story's result."""
+        if not link:
+            server = self.background("n1", self.lab.swarmctl, "dashboard")
+            link = self.until("the link", lambda: server.output.startswith("http://") and server.output.strip())
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "cluster.js"))
-        script = f"const given = {json.dumps({'story': story})};\n{script}"
-        return self.on("n1", BROWSER, self.folder / "chromium", link, *([width] if width else []), input=script).text
+        script = f"const given = {json.dumps({'story': story, 'password': PASSWORD})};\n{script}"
+        words = (self.folder / "chromium", link, *([width] if width else []))
+        return self.on("n1", *ENABLED_BROWSER, *words, input=script).text
 
     def test_service_is_scaled_updated_and_rolled_back(self) -> None:
         script = "echo '<i id=markup>serves</i>'; sleep 1000"
@@ -39,9 +41,8 @@ class ClusterInTheDashboard(AppCase):
         ports = ["--publish=8080:80", "--publish=8082:81", "--publish=8084:82"]
         script = r'i=0; while :; do i=$((i + 1)); printf "line $i\nsame\nsame\n"; sleep 0.1; done'
         self.create_service(longest_name, "--stop-signal=KILL", *ports, IMAGE, "sh", "-c", script)
-        password = self.write("password", "correct horse battery\n")
-        password.chmod(0o600)
-        self.assertEqual(self.browse("phone", "--password-file", password, width=PHONE), "all is there")
+        add_login(self, "ada", "--admin")
+        self.assertEqual(self.browse("phone", ENABLED, width=PHONE), "all is there")
         self.swarmctl("service", "rm", longest_name)
         self.becomes(self.leftovers, [])
 

@@ -10,7 +10,7 @@ import subprocess
 import unittest
 
 from acme import ACMECase
-from dashboard import BROWSER, PASSWORD, PICTURES, SCRIPTS, Visitor
+from dashboard import ENABLED, ENABLED_BROWSER, PASSWORD, PICTURES, SCRIPTS, Visitor
 
 from harness import IMAGE, eventually, slow
 from harness.network_checks import SERVER, NetworkCase
@@ -136,7 +136,7 @@ class DashboardAtTheDoor(ACMECase):
         statuses = [eve.ask("/cluster", None, "-b", f"{prefix}{session[1]}={session[2]}").status
                     for prefix in ("", "__Host-")]
         self.assertEqual(statuses, [401, 200])
-        self.assertEqual(eve.ask("/login", {"password": PASSWORD}).status, 403)
+        self.assertEqual(eve.ask("/login", {"password": PASSWORD}).status, 401)
         # Both browsers have the same address.
         eventually(lambda: self.assertEqual(eve.log_in(password="not the right password"), 429))
         self.assertEqual(ada.log_in(), 200)
@@ -184,6 +184,9 @@ class DashboardOfThreeManagers(NetworkCase):
         self.assertEqual(ada.use_link(enabled.stdout), 200)
         self.assertEqual([ada.name(node) for node in self.nodes], ["admin"] * 3)
         self.crash_node("n1")
+        statuses = []
+        self.becomes(lambda: statuses.append(ada.name("n3")) or statuses[-1], "admin", seconds=90)
+        self.assertNotIn(401, statuses)
         login = {"name": "admin", "password": PASSWORD}
         self.becomes(lambda: (ada.ask("/login", login, node="n2").status, ada.name("n3")), (200, "admin"), seconds=90)
         command = self.command("swarmctl", "dashboard", node="n2")
@@ -196,11 +199,7 @@ class DashboardOfThreeManagers(NetworkCase):
 class LoginPages(NetworkCase):
     def test_a_link_and_a_second_factor(self) -> None:
         PICTURES.mkdir(parents=True, exist_ok=True)
-        self.write("password", "correct horse battery").chmod(0o600)
-        server = self.background(
-            "n1", self.lab.swarmctl, "dashboard", "--listen=127.0.0.1:4104", "--password-file",
-            self.folder / "password")
-        eventually(lambda: self.assertIn("http://", server.output))
+        self.swarmctl("dashboard", "enable")
         secret = self.swarmctl("user", "add", "ada", "--admin", "--browser", "-q").text.partition("#")[2]
         key = "41" * 20
 
@@ -208,7 +207,7 @@ class LoginPages(NetworkCase):
             code = self.execute("oathtool", "--totp", "--now", code_time, key).text
             given = {"story": story, "password": PASSWORD, "key": key, "code": code, "pictures": str(PICTURES)}
             script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "login.js"))
-            self.on("n1", BROWSER, self.folder / story, f"http://127.0.0.1:4104/#{fragment}",
+            self.on("n1", *ENABLED_BROWSER, self.folder / story, f"{ENABLED}#{fragment}",
                     input=f"const given = {json.dumps(given)};\n{script}")
 
         browse("welcome", secret)

@@ -7,17 +7,15 @@ import shutil
 import unittest
 from pathlib import Path
 
-from harness import IMAGE, ROOT, slow
+from dashboard import ENABLED, ENABLED_BROWSER, PASSWORD, PICTURES, SCRIPTS, add_login
+
+from harness import IMAGE, slow
 from harness.distribution import RegistryServer
 from harness.forge import Repository
 from harness.hosts import HostCase
 from harness.receiver import Receivers
 from harness.storages import Storages
 
-SCRIPTS = ROOT / "Tests/scenarios/dashboard"
-BROWSER = ROOT / "Tests/harness/browser.py"
-PICTURES = ROOT / ".build/screenshots"
-PASSWORD = "correct horse battery"
 PORT, SFTP_PORT = 4480, 4422
 COMPOSE = f"""
 services:
@@ -40,20 +38,18 @@ class FormsInTheDashboard(HostCase):
     workers, budget_seconds, is_story = 1, 300, True
 
     def browse(self, story: str, **given: object) -> str:
-        """Downloads go to the folder that is named after the story."""
+        """Logs in as the given `user`, or else comes by a link. Downloads go to a folder with the story's name."""
         PICTURES.mkdir(parents=True, exist_ok=True)
-        password = self.write("password", PASSWORD)
-        password.chmod(0o600)
-        # No form may take these.
-        variables = ("env", "RESTIC_PASSWORD=of-the-dashboard", "AWS_SESSION_TOKEN=of-the-dashboard")
-        server = self.background("n1", *variables, self.lab.swarmctl, "dashboard", "--password-file", password)
-        link = self.until("the link", lambda: next((it for it in server.output.split() if "http://" in it), ""))
+        link = ENABLED
+        if "user" not in given:
+            # No form may take these.
+            variables = ("env", "RESTIC_PASSWORD=of-the-dashboard", "AWS_SESSION_TOKEN=of-the-dashboard")
+            server = self.background("n1", *variables, self.lab.swarmctl, "dashboard")
+            link = self.until("the link", lambda: next((it for it in server.output.split() if "http://" in it), ""))
         given |= {"story": story, "password": PASSWORD, "pictures": PICTURES, "downloads": self.folder / story}
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "setup.js"))
         script = f"const given = {json.dumps(given, default=str)};\n{script}"
-        result = self.on("n1", BROWSER, self.folder / f"chromium-{story}", link, input=script).text
-        server.stop()
-        return result
+        return self.on("n1", *ENABLED_BROWSER, self.folder / f"chromium-{story}", link, input=script).text
 
     def test_empty_cluster_lists_the_steps(self) -> None:
         self.assertEqual(self.browse("empty"), "Deploy a stack, Give it a domain, Set up backups, Get alerts")
@@ -110,7 +106,8 @@ class FormsInTheDashboard(HostCase):
         self.assertNotEqual(password, "of-the-dashboard")
         restic = ("restic", "--no-cache", "-r", "store", "ls", "--tag", "volume=shop_data", "latest")
         self.assertIn("/orders", self.execute(*restic, RESTIC_PASSWORD=password).stdout)
-        self.browse("again")
+        add_login(self, "ada", "--admin")
+        self.browse("again", user="ada")
         self.assertEqual((folder / "again/swarm.kit").read_text(), (folder / "sftp/swarm.kit").read_text())
 
         # A kit of the command line may hold root's key, which no browser gets.
@@ -124,9 +121,9 @@ class FormsInTheDashboard(HostCase):
         self.assertIn("none of root's", self.browse("ofRoot", location=location + "2"))
 
     def test_deployer_can_use_no_form(self) -> None:
-        self.swarmctl("user", "add", "-q", "ann", "--deploy", "shop")
-        ticket, registry = self.swarmctl("user", "ticket", "ann").text, self.swarmctl("registry", "ls", "-q").text
-        refusals = self.browse("deployer", ticket=ticket, registry=registry, url=f"http://{self.host_address}:{PORT}/")
+        add_login(self, "ann", "--deploy", "shop")
+        registry = self.swarmctl("registry", "ls", "-q").text
+        refusals = self.browse("deployer", user="ann", registry=registry, url=f"http://{self.host_address}:{PORT}/")
         for path, refusal in json.loads(refusals).items():
             self.assertIn("administrator", refusal, path)
 

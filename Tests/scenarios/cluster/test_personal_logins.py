@@ -7,14 +7,12 @@ import time
 import unittest
 from dataclasses import dataclass
 
+from dashboard import ENABLED, ENABLED_BROWSER, PICTURES, SCRIPTS
 from user_peer import LOGIN_SOCKET
 
-from harness import PYTHON, ROOT, SUPPORT, LabCase, Result, eventually, slow
+from harness import PYTHON, SUPPORT, LabCase, Result, eventually, slow
 
 PEER = SUPPORT / "user_peer.py"
-SCRIPTS = ROOT / "Tests/scenarios/dashboard"
-BROWSER = SCRIPTS.parents[1] / "harness/browser.py"
-PICTURES = SCRIPTS.parents[2] / ".build/screenshots"
 PASSWORD, OTHER_PASSWORD = "plum orbit lantern nine", "ferry walnut cobalt six"
 FACTOR_KEY = "3132333435363738393031323334353637383930"
 WRONG = "wrong name or password"
@@ -64,7 +62,7 @@ class LoginCase(LabCase):
         """Returns the refusal, or nothing."""
         curl = ["curl", "-sS", "--unix-socket", session.answer["Socket"], "--noproxy", "*"]
         answer = self.on(session.node, *curl, "--json", json.dumps(body), "http://localhost/whoami/login")
-        return answer.text and json.loads(answer.text)["message"]
+        return json.loads(answer.text).get("message", "")
 
     def code(self, time_of_day: float) -> str:
         return self.execute("oathtool", "--totp", f"--now=@{int(time_of_day)}", FACTOR_KEY).text
@@ -84,7 +82,6 @@ class PersonalLogins(LoginCase):
         session = self.log_in("n2", Name=self.name.upper(), Password=PASSWORD, Origin="192.0.2.42")
         self.assertEqual(self.within(session, "whoami").text, f"{self.name}: view shop")
         self.fails_with("needs an administrator", self.within, session, "user", "ls")
-        self.fails_with("no further ticket", self.within, session, "user", "ticket")
         log = self.swarmctl("audit", "--user", self.name).text
         self.assertRegex(log, r"(?s)password set.*192\.0\.2\.42 \(dashboard\) +dashboard login")
         self.assertNotIn("argon2", log + self.swarmctl("user", "inspect", self.name).text)
@@ -173,17 +170,16 @@ class LoginsInTheDashboard(LoginCase):
         """The clicks are in `dashboard/logins.js`."""
         PICTURES.mkdir(parents=True, exist_ok=True)
         self.welcome("--admin")
-        shared = self.write("password", "the shared password\n")
-        shared.chmod(0o600)
-        words = ["lab", "exec", "--dir", self.lab.folder, "n1", "--", self.lab.swarmctl, "dashboard"]
-        server = self.spawn([self.lab.swarmctl, *map(str, words), f"--password-file={shared}"], stderr=None, text=True)
+        self.swarmctl("dashboard", "enable")
         given = {"name": self.name, "password": PASSWORD, "other": OTHER_PASSWORD, "pictures": str(PICTURES)}
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "logins.js"))
-        link, script = server.stdout.readline().strip(), f"const given = {json.dumps(given)};\n{script}"
-        key, first, second = self.on("n1", BROWSER, self.folder / "chromium", link, input=script).text.split()
+        script = f"const given = {json.dumps(given)};\n{script}"
+        result = self.on("n1", *ENABLED_BROWSER, self.folder / "chromium", ENABLED, input=script)
+        key, first, second, recovery = result.text.split()
 
         code = self.execute("oathtool", "--totp", "--base32", "--now=30 seconds", key).text
         self.assertIn("Socket", self.log_in(Name=self.name, Password=OTHER_PASSWORD, Code=code).answer)
+        self.assertIn("Socket", self.log_in(Name=self.name, Password=OTHER_PASSWORD, Code=recovery).answer)
         self.assertIn("Refusal", self.log_in(Link=first, Password=PASSWORD).answer)
         colleague = self.log_in(Link=second, Password=PASSWORD)
         self.assertEqual(self.within(colleague, "whoami").text, "eve: deploy blog*,shop")

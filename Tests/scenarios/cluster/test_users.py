@@ -1,4 +1,4 @@
-"""Who is calling: users with certificates, SSH keys and tickets, by swarmctl and Docker's CLI.
+"""Who is calling: users with certificates, SSH keys and passwords, by swarmctl and Docker's CLI.
 
 The account swarm-git and sshd's settings exist only in the namespaces of the class.
 """
@@ -128,7 +128,6 @@ class Users(LabCase):
         self.assertEqual(self.swarmctl("whoami").text, "root: admin")
         self.assertFalse(self.listens("n1"))
         self.assertEqual(self.on("n1", "test", "-e", LOGIN_SOCKET, must_succeed=False).status, 1)
-        self.fails_with("not a user", self.swarmctl, "user", "ticket")
 
     def test_an_invitation_gives_one_certificate(self) -> None:
         invitation = self.swarmctl("user", "add", "ci", "-q", "--deploy=shop*", "--view=*", "--expires=90d").text
@@ -267,26 +266,14 @@ class Users(LabCase):
             self.swarmctl("image", "inspect", f"built:{context}")
         self.swarmctl("user", "rm", "tls")
 
-    def test_a_ticket_admits_once(self) -> None:
-        self.enrol("eve", "--view", "shop", node="n2")
-        self.swarmctl("user", "add", "spare", "--view", "shop")
-        ticket = self.laptop("swarmctl", "eve", "user", "ticket").text
-        self.assertEqual(self.laptop("swarmctl", "eve", "user", "ticket", "eve", must_succeed=False).status, 1)
+    def test_any_account_logs_in_with_a_link_once(self) -> None:
+        secret = self.swarmctl("user", "add", "eve", "--view", "shop", "--browser", "-q").text.split("=")[1]
+        request = {"Link": secret, "Password": "plum orbit lantern nine", "Origin": "192.0.2.7"}
         self.await_logins()
-        self.assertEqual(
-            self.login({"Ticket": ticket, "Origin": "192.0.2.7"}, account="nobody").text, "eve 192.0.2.7 (dashboard)"
-        )
-        self.fails_with("was used", self.login, {"Ticket": ticket})
-        for _ in range(8):
-            self.swarmctl("user", "ticket", "spare")
-        self.fails_with("8 unused tickets", self.swarmctl, "user", "ticket", "spare")
+        eventually(lambda: self.assertEqual(self.login(request, account="nobody").text, "eve 192.0.2.7 (dashboard)"))
+        self.fails_with("was used", self.login, request)
         self.fails_with("needs either", self.login, {})
-        ticket = self.laptop("swarmctl", "eve", "user", "ticket").text
-        fingerprint = json.loads(self.swarmctl("user", "inspect", "eve").text)[0]["Keys"][0]["Fingerprint"]
-        self.swarmctl("user", "update", "eve", "--key-rm", fingerprint)
-        self.fails_with("was used", self.login, {"Ticket": ticket})
-        self.assertTrue(self.login({"Ticket": self.swarmctl("user", "ticket", "eve").text}).text.startswith("eve "))
-        self.swarmctl("user", "rm", "eve", "spare")
+        self.swarmctl("user", "rm", "eve")
 
     def test_certificates_of_tcp(self) -> None:
         """Both listeners are open side by side, and neither takes the other's certificates."""

@@ -1,5 +1,5 @@
 // The clicks of scenarios/cluster/test_dashboard.py, which names one of the stories.
-/* global all, confirmWith, devTools, given, openTab, press, see, shootSizes, text, type, until */
+/* global all, confirmWith, devTools, given, logIn, openTab, press, see, shootSizes, text, type, until */
 const {stack} = given;
 const keyCodes = {Tab: 9, End: 35, Home: 36, ArrowLeft: 37, ArrowRight: 39};
 const strike = key => devTools("Input.dispatchKeyEvent", {type: "rawKeyDown", key, windowsVirtualKeyCode: keyCodes[key]});
@@ -159,6 +159,5 @@ const stories = {
   },
 };
 
-await type(given.ticket ? "[name=ticket]" : "[name=password]", given.ticket ?? given.password);
-await press(given.ticket ? "Use the ticket" : "Log in");
+await logIn(given.story, given.password);
 return stories[given.story]();

@@ -1,5 +1,5 @@
 // The clicks of scenarios/cluster/test_dashboard_cluster.py, which names one of the stories. It follows user.js.
-/* global all, composeText, confirmWith, enter, given, mustFit, pause, press, see, text, type, until */
+/* global all, composeText, confirmWith, enter, given, logIn, mustFit, pause, press, see, text, type, until */
 const {say} = await import("./elements.js");
 const {lookSoon} = await import("./page.js");
 const stories = {
@@ -38,10 +38,10 @@ const stories = {
   },
 
   async phone() {
-    const logIn = async password => { await type("[name=password]", password); await press("Log in"); };
-    await logIn("wrong");
-    await see("#login-problem", "wrong password");
-    await logIn("correct horse battery");
+    await logIn("ada", "wrong");
+    await see("#login-problem", "wrong name or password");
+    mustFit(390);
+    await logIn("ada", given.password);
     await see(".picture", "n1");
     mustFit(390);
     await press("Services");

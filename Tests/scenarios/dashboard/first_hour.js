@@ -1,5 +1,5 @@
 // The clicks of scenarios/cluster/test_dashboard_first_hour.py, which names one of the stories.
-/* global all, composeText, confirmWith, devTools, given, openTab, press, see, shootSizes, type, until */
+/* global all, composeText, confirmWith, devTools, given, logIn, openTab, press, see, shootSizes, type, until */
 const {post} = await import("./requests.js");
 const editor = () => until("the editor", () => all("form.editor .CodeMirror")[0]?.CodeMirror);
 const shoot = name => shootSizes(`${given.pictures}/first-hour-${name}`);
@@ -94,10 +94,7 @@ if (location.hash.startsWith("#welcome=")) {
   for (const name of ["password", "again"]) await type(`#welcome [name=${name}]`, given.password);
   await press("Set the password");
 } else {
-  await until("the login", () => all("#login")[0].checkVisibility());
-  await type("#login [name=user]", "admin");
-  await type("#login [name=password]", given.password);
-  await press("Log in");
+  await logIn("admin", given.password);
 }
 await see("h1", "Cluster");
 return stories[given.story]();

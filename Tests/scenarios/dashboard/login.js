@@ -1,6 +1,6 @@
 // The clicks of LoginPages in scenarios/cluster/test_dashboard_enabled.py, which names one of the stories.
-/* global all, given, press, see, shootSizes, type, until */
-const {post} = await import("./requests.js");
+/* global all, given, logIn, press, see, shootSizes, type, until */
+const {post, read} = await import("./requests.js");
 const stories = {
   async welcome() {
     await until("the name", () => all("#welcome [name=user]")[0].value === "ada");
@@ -19,9 +19,8 @@ const stories = {
   },
   spent: () => see("#summary a", "Log in"),
   async login() {
-    await type("#login [name=user]", "ada");
-    await type("#login [name=password]", given.password);
-    await press("Log in");
+    all("[name=stays]")[0].click();
+    await logIn("ada", given.password);
     await until("the field for the code", () => document.activeElement.name === "code");
     await type("#login [name=code]", "12345");
     await press("Log in");
@@ -32,6 +31,8 @@ const stories = {
     await press("Account");
     await see("#caller", "ada");
     await shootSizes(`${given.pictures}/logged-in`);
+    const own = (await read("people/sessions")).find(session => session.IsCurrent);
+    if (Date.parse(own.ExpiresAt) - Date.parse(own.BeganAt) !== 30 * 86400e3) throw new Error(`it ends at ${own.ExpiresAt}`);
   },
 };
 

@@ -1,4 +1,5 @@
-// An administrator's clicks for test_personal_logins.py. The result is the second factor's key, and two links' secrets.
+// An administrator's clicks for test_personal_logins.py. The result is the second factor's key, two links' secrets,
+// and a recovery code.
 /* global all, confirmWith, given, press, see, shootSizes, text, type, until */
 const {qrRows} = await import("./account.js");
 const {post} = await import("./requests.js");
@@ -44,8 +45,17 @@ async function addFactor() {
   await see("[role=alert]", "the code is wrong");
   await shootSizes(`${given.pictures}/logins-factor`);
   await type("[name=Code]", await codeOf(key, 0));
-  await confirmWith("Add", "");
-  return key;
+  await press("Add");
+  return [key, await takeRecoveryCodes()];
+}
+
+async function takeRecoveryCodes() {
+  const codes = (await until("the recovery codes", () => document.querySelector(".codes"))).innerText.split("\n");
+  if (codes.length !== 10) throw new Error(`the recovery codes are ${codes}`);
+  await shootSizes(`${given.pictures}/logins-recovery`);
+  await press("Done");
+  await until("the end of the dialog", () => !document.querySelector("dialog"));
+  return codes;
 }
 
 // The digest is that of the same code from npm's qrcode-terminal.
@@ -66,7 +76,23 @@ await press("Remove bob");
 await confirmWith("Remove", "user rm bob");
 await until("the list without bob", () => !text("[aria-label=Users]").includes("bob"));
 
+await press("Invite a user");
+await type("[name=name]", "boss");
+await type("[name=role]", "admin");
+await type("[name=password]", "not the password");
+await press("Invite");
+await see("[role=alert]", "wrong password");
+await type("[name=password]", given.password);
+await press("Invite");
+await takeLink();
+
+// The test has opened the other session, at the login socket.
 location.hash = "#/account";
+await see("[aria-label=Sessions]", "Chrome on Linux");
+await shootSizes(`${given.pictures}/logins-sessions`);
+await press("End A browser at local, uid 0");
+await confirmWith("End", "");
+await until("one session", () => all("[aria-label=Sessions] tbody tr").length === 1);
 await press("Change your password");
 await type("[name=Password]", "not the password");
 for (const name of ["NewPassword", "again"]) await type(`[name=${name}]`, given.other);
@@ -75,12 +101,17 @@ await see("[role=alert]", "wrong password");
 await type("[name=Password]", given.password);
 await confirmWith("Change", "");
 
-const former = await addFactor();
+const [former] = await addFactor();
 await press("Remove the second factor");
 await type("[name=Password]", given.other);
 await type("[name=Code]", await codeOf(former, 1));
 await confirmWith("Remove", "");
-const key = await addFactor();
-await see("button", "Remove the second factor");
+const [key, codes] = await addFactor();
+await press("New recovery codes");
+await type("[name=Password]", given.other);
+await type("[name=Code]", codes[0]);
+await press("Make new codes");
+const [recovery] = await takeRecoveryCodes();
+await see("#view", "10 left");
 await shootSizes(`${given.pictures}/logins-account`);
-return [key, first, second].join(" ");
+return [key, first, second, recovery.replaceAll(" ", "")].join(" ");

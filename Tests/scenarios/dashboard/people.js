@@ -1,5 +1,5 @@
-// Uses the dashboard of people.sh as `role`, who logs in with `ticket`.
-/* global all, confirmWith, openTab, pictures, press, role, see, shootSizes, text, ticket, type, until */
+// Uses the dashboard of people.sh as `role`, who logs in as `user` with `password`.
+/* global all, confirmWith, logIn, openTab, password, pictures, press, role, see, shootSizes, text, type, until, user */
 const offered = () => all("a, button").filter(node => node.checkVisibility()).map(node => node.innerText);
 
 function mustLack(...names) {
@@ -34,7 +34,6 @@ const roles = {
     await see("table", "Running");
     mustLack(...changes);
   },
-  spent: () => see("#redeem-problem", "the ticket was used"),
   async deployer() {
     await see("#caller", "ann\ndeploys");
     await visitAll();
@@ -137,16 +136,13 @@ const roles = {
   // The page reloads itself when its login ends, which would end this script.
   async removed() {
     window.navigation.onnavigate = event => { if (event.navigationType === "reload") event.preventDefault(); };
-    await until("the login", () => all("#redeem [name=ticket]")[0].value === "");
+    await until("the login", () => all("#login [name=password]")[0].value === "");
     await until("the end of the login", async () => (await fetch("cluster", {headers: {"X-Page-Key": localStorage.pageKey}})).status === 401);
   },
 };
 
 window.useDashboard = async () => {
-  await until("the login form", () => offered().includes("Use the ticket"));
-  if (role === "spent") await shoot("login");
-  await type("[name=ticket]", ticket);
-  await press("Use the ticket");
+  await logIn(user, password);
   await roles[role]();
   return `ok the dashboard for the ${role}`;
 };

@@ -1,5 +1,5 @@
 #!/bin/bash
-# people.sh PROGRAMS: checks the audit log, authors, and the dashboard's logins by ticket and its page for stacks, in a lab
+# people.sh PROGRAMS: checks the audit log, authors, and the dashboard's logins and its page for stacks, in a lab
 # of two nodes. Run it as root, with Tests/harness/inside.sh. .build/screenshots gets pictures of the pages.
 set -eu
 cd "$(dirname "$0")/../../.."
@@ -97,17 +97,21 @@ root git sync blog >/dev/null
 await "the second commit" "Write the first post" root git inspect --format '{{.Deployed.Subject}}' blog
 as ann service scale -q blog_web=2 >/dev/null
 
-(umask 077 && echo "correct horse battery" >"$work/password")
-root dashboard --password-file "$work/password" >"$work/link" 2>"$work/logins" &
-await "the dashboard's address" 1 grep -c http "$work/link"
+password="a purple otter reads maps" address=https://127.0.0.1:8443
+root dashboard enable >/dev/null 2>&1
+for user in vic ann; do
+    secret=$(root user invite $user --browser -q)
+    on n1 curl -sSfk -o /dev/null -H "Origin: $address" -d "{\"link\": \"${secret#*=}\", \"password\": \"$password\"}" $address/login
+done
 browse() {
-    { echo "const role = '$1', ticket = '$2', pictures = '$pictures';"; cat "$here"/{user,people}.js; echo "return useDashboard();"; } |
-        on n1 env SECONDS=300 "$here/../../harness/browser.py" "$work/chromium-$1" "$(cat "$work/link")"
+    {
+        echo "const role = '$1', user = '$2', password = '$password', pictures = '$pictures';"
+        cat "$here"/{user,people}.js
+        echo "return useDashboard();"
+    } | on n1 env SECONDS=300 SELF_SIGNED=1 "$here/../../harness/browser.py" "$work/chromium-$1" $address/
 }
-ticket=$(as vic user ticket 2>/dev/null)
-browse viewer "$ticket"
-browse spent "$ticket"
-browse deployer "$(as ann user ticket 2>/dev/null)"
+browse viewer vic
+browse deployer ann
 same "the pages ask for nothing that is refused" "bank" "$(root audit --refused --format '{{.Stack}}' | xargs)"
 same "the dashboard acts as its user" "ann 127.0.0.1 (dashboard)" \
     "$(root audit --stack shop --format '{{.Action}}: {{.User}} {{.Origin}}' | sed -n 's/^service remove: //p')"
@@ -121,19 +125,19 @@ await "the resumed branch" deployed root git inspect --format '{{.State}}' blog
 # shellcheck disable=SC2016
 sed -i 's/environment: .*/environment: {KEY: "${FORGOTTEN}"}/' "$work/blog/compose.yml"
 deploy_commit held "Forget the key"
-browse held "$(as ann user ticket 2>/dev/null)"
+browse held ann
 sed -i 's/environment: .*/environment: {KEY: new}/; s/command: .*/command: [missing]/' "$work/blog/compose.yml"
 deploy_commit failed "Misspell the program"
-browse broken "$(as ann user ticket 2>/dev/null)"
+browse broken ann
 compose one | sed 's/deploy: {/&placement: {constraints: [node.labels.none==1]}, /' | as ann stack deploy -q -d -c - blog2 >/dev/null
-browse stuck "$(as ann user ticket 2>/dev/null)"
+browse stuck ann
 root node update --label-add none=1 n2 >/dev/null
-browse retried "$(as ann user ticket 2>/dev/null)"
+browse retried ann
 
-ticket=$(root user ticket vic 2>/dev/null)
-browse removed "$ticket" &
+logins() { root audit --user vic --format '{{.Action}}' | grep -c "dashboard login"; }
+browse removed vic &
 browser=$!
-await "the seventh login" 7 grep -c "^login of" "$work/logins"
+await "the second login" 2 logins
 root user rm vic >/dev/null
 wait "$browser"
 

@@ -1,5 +1,5 @@
 // The clicks of scenarios/cluster/test_dashboard_setup.py, which names one of the stories.
-/* global all, confirmWith, devTools, given, press, see, shootSizes, text, type, until */
+/* global all, confirmWith, devTools, given, logIn, press, see, shootSizes, text, type, until */
 const {element} = await import("./elements.js");
 const {post} = await import("./requests.js");
 const fill = async values => { for (const [name, value] of Object.entries(values)) await type(`[name=${name}]`, value); };
@@ -24,7 +24,6 @@ async function beginKit(fields) {
   await see(".about", "Nothing is backed up");
   await press("Set up backups");
   await fill(fields);
-  await typePassword(given.password);
 }
 
 async function awaitFirstBackup() {
@@ -119,10 +118,6 @@ const stories = {
     await until("the refusal", () => /refuses access|ssh cannot log in/.test(text("[role=alert].bad")), 60);
     // The server reads its authorized keys from the downloads.
     element("a", {href: URL.createObjectURL(new Blob([text(".copyable code")])), download: "authorized.txt"}).click();
-    await typePassword("not the password");
-    await press("Begin and download");
-    await see("[role=alert].bad", "wrong password");
-    await typePassword(given.password);
     await press("Begin and download");
     await awaitFirstBackup();
     await see("table", "shop_data");
@@ -132,6 +127,9 @@ const stories = {
     await saveDownloadsIn(given.downloads);
     await openSettings("Backups");
     await press("Download the kit");
+    await typePassword("not the password");
+    await press("Download");
+    await see("[role=alert].bad", "wrong password");
     await typePassword(given.password);
     await confirmWith("Download", "swarmctl kit create swarm.kit --to sftp:");
     await press("Back up now");
@@ -141,7 +139,6 @@ const stories = {
   async ofRoot() {
     await openSettings("Backups");
     await press("Download the kit");
-    await typePassword(given.password);
     await press("Download");
     await see("[role=alert].bad", "the SSH key with which the manager's root logs in");
     return refusalOf("setup/kit", {password: given.password, repository: {Location: given.location}});
@@ -159,7 +156,6 @@ const stories = {
     await saveDownloadsIn(`${given.downloads}/changed`);
     await press("Change the credentials");
     await fill({AWS_ACCESS_KEY_ID: "other-id", AWS_SECRET_ACCESS_KEY: "other-key"});
-    await typePassword(given.password);
     await confirmWith("Save and download", "--to s3:s3.test/bucket/kit --env-file FILE");
     await press("Back up now");
     await confirmWith("Back up", "swarmctl kit backup");
@@ -177,7 +173,6 @@ const stories = {
   },
 };
 
-await type(given.ticket ? "[name=ticket]" : "[name=password]", given.ticket ?? given.password);
-await press(given.ticket ? "Use the ticket" : "Log in");
+if (given.user) await logIn(given.user, given.password);
 await see("h1", "Cluster");
 return stories[given.story]();

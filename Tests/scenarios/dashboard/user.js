@@ -35,6 +35,13 @@ async function type(selector, value) {
   input.dispatchEvent(new Event("input", {bubbles: true}));
 }
 
+async function logIn(name, password) {
+  await until("the login form", () => all("#login")[0].checkVisibility());
+  await type("#login [name=user]", name);
+  await type("#login [name=password]", password);
+  await press("Log in");
+}
+
 // Confirms the open dialog, which must show the command.
 async function confirmWith(verb, same) {
   await see(".command", same);

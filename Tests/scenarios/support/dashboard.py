@@ -11,6 +11,8 @@ SCRIPTS = ROOT / "Tests/scenarios/dashboard"
 BROWSER = SCRIPTS.parents[1] / "harness/browser.py"
 PICTURES = SCRIPTS.parents[2] / ".build/screenshots"
 PASSWORD = "a purple otter reads maps"
+# Run on a manager, this opens a page of the enabled dashboard, at ENABLED.
+ENABLED_BROWSER, ENABLED = ("env", "SELF_SIGNED=1", BROWSER), "https://127.0.0.1:8443/"
 
 
 class Reply(NamedTuple):
@@ -25,16 +27,18 @@ class Visitor:
     def __init__(self, case: LabCase, name: str, url: str, *options: object):
         self.case, self.url, self.options = case, url, options or ("--insecure",)
         self.jar: Path = case.folder / f"{name}.cookies"
+        # The address of a reverse proxy that is asked in place of the node.
+        self.proxy = ""
 
     def ask(self, path: str, body: object = None, *options: object, node: str = "n1") -> Reply:
         curl = ["curl", "-sSi", "-m", 30, "--noproxy", "*", "-b", self.jar, "-c", self.jar, *self.options, *options]
-        curl += ["--connect-to", f"::{self.case.bed.address(node)}:"]
+        curl += ["--connect-to", f"::{self.proxy or self.case.bed.address(node)}:"]
         if body is not None:
             curl += ["-H", f"Origin: {self.url}", "--data-binary", json.dumps(body)]
         head, _, text = self.case.execute(*curl, self.url + path).stdout.replace("\r", "").partition("\n\n")
         return Reply(int(head.split()[1]), head, text.strip())
 
-    def log_in(self, name: str = "admin", password: str = PASSWORD, **more: str) -> int:
+    def log_in(self, name: str = "admin", password: str = PASSWORD, **more: object) -> int:
         return self.ask("/login", {"name": name, "password": password} | more).status
 
     def use_link(self, output: str) -> int:
@@ -44,3 +48,10 @@ class Visitor:
         """The user who is logged in, or else the status."""
         reply = self.ask("/cluster", node=node)
         return json.loads(reply.body)["caller"]["Name"] if reply.status == 200 else reply.status
+
+
+def add_login(case: LabCase, name: str, *role: str) -> None:
+    """Enables the dashboard at its usual port, and adds a user who has PASSWORD."""
+    case.swarmctl("dashboard", "enable")
+    link = case.swarmctl("user", "add", name, *role, "--browser").stdout
+    case.assertEqual(Visitor(case, name, f"https://{case.bed.address('n1')}:8443").use_link(link), 200)

@@ -35,8 +35,6 @@ def log_in(request: str) -> None:
     if "Refusal" in answer:
         sys.exit(answer["Refusal"])
     client = ["swarmctl", "-H", f"unix://{answer['Socket']}"]
-    ticket = subprocess.run([*client, "user", "ticket"], capture_output=True, text=True, check=False)
-    assert ticket.returncode != 0 and "no further ticket" in ticket.stderr, ticket
     subprocess.run([*client, "whoami", "-f", "{{.Name}} {{.Origin}}"], check=True)
 
 
