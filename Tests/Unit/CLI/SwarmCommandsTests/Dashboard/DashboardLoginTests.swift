@@ -240,7 +240,8 @@ extension ServedDashboard {
             }
             #expect(try await refusal("--tls-cert", "cert.pem").contains("must be used together"))
             #expect(try await refusal("--host-name", "https://swarm.example").contains("without https://"))
-            #expect(try await refusal("enable", "--host-name", "swarm.example").contains("--trusted-proxy"))
+            let text = try await refusal("enable", "--host-name", "swarm.example")
+            #expect(text.contains("--trusted-proxy"), "\(text)")
         }
     }
 }
