@@ -412,7 +412,7 @@ let drivers: [Target] = [
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
     systemLibrary("CZlib"),
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
-    module("ByteStreams", ["Primitives", "CZlib"]),
+    module("ByteStreams", ["Primitives", "CZlib", nioCore]),
     module(
         "Compose", ["Primitives", "ClusterModel", "SettingParsers", "DockerSchema", "YAMLTree", crypto], for: .none),
     tests("Compose", ["Primitives", "ClusterModel", "SettingParsers", "YAMLTree"]),
@@ -668,7 +668,7 @@ let shells: [Target] = [
         "DockerMigration",
         [
             "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "SourceSchema", "Archives", "Dockerfile",
-            "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser, asyncHTTPClient,
+            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser, asyncHTTPClient,
             nioCore,
         ], for: .none),
     module(
@@ -703,7 +703,7 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "ContainerRuntime",
             "ClusterWire", "DockerSchema", "DoorProxy", "EnginePorts", "EngineCore", "ManagerNode", "TaskLogs",
             "WorkerNode", grpc,
-        ], for: .size),
+        ]),
     module(
         "NodeDaemon",
         [

@@ -80,10 +80,10 @@ public protocol ClusterPort: StatePort {
     /// The tasks' log lines from all nodes, sorted by time, up to now. With `follow`, the stream continues with new
     /// lines, including those of the scope's new tasks, until no more can come.
     ///
-    /// Lines are read on demand, and ending the iteration stops the readers.
+    /// Lines are read on demand and come in batches. Ending the iteration stops the readers.
     func logs(
         of tasks: [TaskID], following scope: LogScope?, options: LogOptions
-    ) -> AsyncThrowingStream<LogLine, any Error>
+    ) -> AsyncThrowingStream<[LogLine], any Error>
 
     /// The retained events from `since` on, then new events up to `until`, with no gap in between. A nil `since` means
     /// now; a nil `until` means forever.

@@ -34,8 +34,8 @@ package struct PrefixedLogLine: Sendable {
     package var isNotice: Bool { detail("swarm.notice") == "1" }
 
     private func detail(_ key: String) -> String {
-        let prefix = (key + "=").utf8
-        let pair = details?.utf8.split(separator: UInt8(ascii: ",")).first { $0.starts(with: prefix) }
+        let prefix = Array((key + "=").utf8)
+        let pair = Array((details ?? "").utf8).split(separator: UInt8(ascii: ",")).first { $0.starts(with: prefix) }
         return pair.map { String(decoding: $0.dropFirst(prefix.count), as: UTF8.self) } ?? ""
     }
 }

@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import ByteStreams
 import ClusterModel
 import CommandSupport
 import DockerSchema

@@ -30,6 +30,22 @@ struct LineMerge: Sendable {
             position = 0
             past += lines
         }
+
+        var isSilent: Bool { !hasHead && !isPastOver }
+
+        /// - Returns: the next past line, unless one is in `heads` already.
+        mutating func takeHead() -> LogLine? {
+            guard !hasHead, position < past.count else { return nil }
+            let line: LogLine = past[position]
+            bytes -= line.text.count
+            hasHead = true
+            position += 1
+            if position == past.count {
+                past = []
+                position = 0
+            }
+            return line
+        }
     }
 
     /// How many of the newest past lines to return; nil means all.
@@ -116,18 +132,8 @@ struct LineMerge: Sendable {
 
     /// Moves the source's next past line into `heads`.
     private mutating func compare(_ id: Int) {
-        guard let source = sources[id] else { return }
-        var hasHead = source.hasHead
-        if !hasHead, source.position < source.past.count {
-            let line = source.past[source.position]
-            heads.add(line, at: line.time, from: id)
-            sources[id]?.bytes -= line.text.count
-            hasHead = true
-            let isLast = source.position + 1 == source.past.count
-            if isLast { sources[id]?.past = [] }
-            sources[id]?.position = isLast ? 0 : source.position + 1
-            sources[id]?.hasHead = true
-        }
-        if hasHead || source.isPastOver { silent.remove(id) } else { silent.insert(id) }
+        guard let place = sources.index(forKey: id) else { return }
+        if let line = sources.values[place].takeHead() { heads.add(line, at: line.time, from: id) }
+        if sources.values[place].isSilent { silent.insert(id) } else { silent.remove(id) }
     }
 }

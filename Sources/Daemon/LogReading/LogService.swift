@@ -40,8 +40,13 @@ package struct LogService: RegistrableRPCService {
             for (task, _, log) in logs {
                 group.addTask {
                     var lines = log
-                    while let entry = try await lines.next() {
-                        try await response.write(LogFrames([LogFrame(entry, of: task)]))
+                    var message = PendingFrames()
+                    while let entries = try await lines.nextBatch(onlyPast: false) {
+                        for entry in entries {
+                            message.add(LogFrame(entry, of: task))
+                            if message.isFull { try await message.send(to: response) }
+                        }
+                        try await message.send(to: response)
                     }
                 }
             }
@@ -70,35 +75,48 @@ package struct LogService: RegistrableRPCService {
     private func writePast(
         of logs: inout [OpenLog], to response: RPCWriter<LogFrames>
     ) async throws {
-        var merge = TimeMerge<LogFrame>()
+        var merge = TimeMerge<ContainerLogEntry>()
+        var batches: [ArraySlice<ContainerLogEntry>] = []
         var keptBytes = 0
         for index in logs.indices {
             // A search for the last matches has read the whole log before it returns the first.
-            try await advance(&logs[index], as: index, in: &merge)
+            batches.append(try await logs[index].lines.nextBatch(onlyPast: true)?[...] ?? [])
+            if let entry = batches[index].popFirst() { merge.add(entry, at: entry.time, from: index) }
             keptBytes += logs[index].lines.keptBytes
             try LogSearchMemory.check(keptBytes)
         }
-        var batch = LogFrames()
-        var bytes = 0
-        while let (index, frame) = merge.next() {
-            batch.frames.append(frame)
-            bytes += frame.data.count
-            if batch.frames.count >= TaskLogLimits.logLinesPerMessage || bytes >= TaskLogLimits.logMessageBytes {
-                try await response.write(batch)
-                (batch, bytes) = (LogFrames(), 0)
+        var message = PendingFrames()
+        while let (index, entry) = merge.next() {
+            var frame = LogFrame(entry, of: logs[index].task)
+            frame.keptName = logs[index].keptName
+            message.add(frame)
+            if message.isFull { try await message.send(to: response) }
+            if batches[index].isEmpty {
+                batches[index] = try await logs[index].lines.nextBatch(onlyPast: true)?[...] ?? []
             }
-            try await advance(&logs[index], as: index, in: &merge)
+            if let next = batches[index].popFirst() { merge.add(next, at: next.time, from: index) }
         }
-        if !batch.frames.isEmpty { try await response.write(batch) }
+        try await message.send(to: response)
+    }
+}
+
+/// The frames of the next message to a manager.
+private struct PendingFrames {
+    private var frames: [LogFrame] = []
+    private var bytes: Int = 0
+
+    var isFull: Bool { frames.count >= TaskLogLimits.logLinesPerMessage || bytes >= TaskLogLimits.logMessageBytes }
+
+    mutating func add(_ frame: LogFrame) {
+        frames.append(frame)
+        bytes += frame.data.count
     }
 
-    private func advance(
-        _ log: inout OpenLog, as index: Int, in merge: inout TimeMerge<LogFrame>
-    ) async throws {
-        guard let entry = try await log.lines.nextOfPast() else { return }
-        var frame = LogFrame(entry, of: log.task)
-        frame.keptName = log.keptName
-        merge.add(frame, at: entry.time, from: index)
+    /// Sends nothing without frames, because an empty message counts as a pause of the log.
+    mutating func send(to response: RPCWriter<LogFrames>) async throws {
+        guard !frames.isEmpty else { return }
+        try await response.write(LogFrames(frames))
+        self = PendingFrames()
     }
 }
 
@@ -106,7 +124,7 @@ extension LogFrame {
     fileprivate init(_ entry: ContainerLogEntry, of task: TaskID) {
         self.init(
             task: task, stream: entry.stream == .stderr ? .stderr : .stdout, timestamp: entry.time,
-            data: Array(entry.text))
+            data: entry.text)
         if let gap = entry.gap { (data, isNotice, isLoss) = (Array("\(gap)\n".utf8), true, gap.isLoss) }
     }
 }

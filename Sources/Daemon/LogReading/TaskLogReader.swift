@@ -40,7 +40,7 @@ package struct TaskLogReader: Sendable {
     /// unless their node was known to be down.
     ///
     /// - Parameter scope: its new tasks are followed too; nil for only the given tasks.
-    package func lines(of tasks: [TaskID], following scope: LogScope?) -> AsyncThrowingStream<LogLine, any Error> {
+    package func lines(of tasks: [TaskID], following scope: LogScope?) -> AsyncThrowingStream<[LogLine], any Error> {
         let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: scope)
         }
         return AsyncThrowingStream(unfolding: { try await lines.next() })
@@ -190,11 +190,10 @@ package struct TaskLogReader: Sendable {
     }
 }
 
-/// Hands merged lines to the consumer one at a time. The background work is cancelled when the consumer releases it.
+/// Hands merged lines to the consumer. The background work is cancelled when the consumer releases it.
 private final class MergedLineReader: Sendable {
     private let exchange: LineExchange
     private let work: Task<Void, Never>
-    private let rest = Mutex<ArraySlice<LogLine>>([])
 
     init(tail: Int?, feed: @escaping @Sendable (LineExchange) async -> Void) {
         let exchange = LineExchange(tail: tail)
@@ -210,13 +209,7 @@ private final class MergedLineReader: Sendable {
         exchange.finish()
     }
 
-    func next() async throws -> LogLine? {
-        while true {
-            if let line = rest.withLock({ $0.popFirst() }) { return line }
-            guard let lines = try await exchange.next() else { return nil }
-            rest.withLock { $0 = lines[...] }
-        }
-    }
+    func next() async throws -> [LogLine]? { try await exchange.next() }
 }
 
 /// The marks of one request, which the readers of all nodes share.

@@ -128,8 +128,13 @@ public struct ContainerLog: Sendable {
         /// The next line and those that were read together with it.
         public mutating func nextBatch() async throws -> [ContainerLogEntry]? {
             guard let first = try await next() else { return nil }
+            return [first] + takeBatch()
+        }
+
+        /// The lines that were read together with the last one, and were not returned yet.
+        package mutating func takeBatch() -> ArraySlice<ContainerLogEntry> {
             defer { batch = [] }
-            return [first] + batch
+            return batch
         }
 
         private mutating func next(onlyPast: Bool) async throws -> ContainerLogEntry? {

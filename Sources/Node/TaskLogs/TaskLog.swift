@@ -61,6 +61,16 @@ public struct TaskLog: AsyncSequence, Sendable {
             return matches.popFirst().map(Iterator.entry)
         }
 
+        /// The next line and those that were read together with it.
+        package mutating func nextBatch(onlyPast: Bool) async throws -> [ContainerLogEntry]? {
+            guard let first = onlyPast ? try await nextOfPast() : try await next() else { return nil }
+            var batch: [ContainerLogEntry] = [first]
+            for entry in lines.takeBatch() {
+                if let entry = try select(entry) { batch.append(entry) }
+            }
+            return batch
+        }
+
         private mutating func select(_ entry: ContainerLogEntry) throws -> ContainerLogEntry? {
             if entry.gap != nil { return entry }
             guard isWanted(entry) else { return nil }

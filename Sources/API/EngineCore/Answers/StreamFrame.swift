@@ -15,10 +15,13 @@ package enum StreamFrame {
     package static func header(_ stream: Stream, length: Int) -> ByteBuffer {
         var header = ByteBuffer()
         header.reserveCapacity(headerBytes)
-        header.writeInteger(stream.rawValue)
-        header.writeRepeatingByte(0, count: 3)
-        header.writeInteger(UInt32(length))
+        writeHeader(stream, length: length, to: &header)
         return header
+    }
+
+    /// The stream in the first byte, and the length in the last four.
+    package static func writeHeader(_ stream: Stream, length: Int, to buffer: inout ByteBuffer) {
+        buffer.writeInteger(UInt64(stream.rawValue) << 56 | UInt64(UInt32(length)))
     }
 
     package static func frame(_ stream: Stream, _ content: some Collection<UInt8>) -> ByteBuffer {

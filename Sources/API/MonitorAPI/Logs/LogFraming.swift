@@ -4,7 +4,7 @@ import EnginePorts
 import NIOCore
 import Primitives
 
-/// Formats a task's log line for Docker API clients.
+/// Formats the log lines of tasks for Docker API clients.
 struct LogFraming {
     var timestamps: Bool
     var details: Bool
@@ -12,16 +12,45 @@ struct LogFraming {
     var isRaw: Bool
     /// Nil for the lines of several services.
     var service: ServiceID?
+    /// The details of the tasks in the current batch.
+    var known: [Origin: [UInt8]] = [:]
 
-    func frame(_ line: LogLine) -> ByteBuffer {
-        var payload: [UInt8] = []
-        if timestamps { payload += Array((line.time.rfc3339 + " ").utf8) }
-        if details { payload += Array((attributes(of: line) + " ").utf8) }
-        payload += line.text
+    struct Origin: Hashable {
+        var task: TaskID
+        var node: NodeID?
+        var keptName: String
+        var isNotice: Bool
+    }
+
+    /// Removes as many lines from the start of a batch as one write takes.
+    mutating func frames(taking lines: inout ArraySlice<LogLine>) -> ByteBuffer {
+        var frames = ByteBuffer()
+        while frames.readableBytes < EngineLimits.logWriteBytes, let line = lines.popFirst() {
+            write(line, to: &frames)
+        }
+        if lines.isEmpty { known = [:] }
+        return frames
+    }
+
+    private mutating func write(_ line: LogLine, to frames: inout ByteBuffer) {
+        let time: String = timestamps ? line.time.rfc3339 + " " : ""
+        let prefix: [UInt8] = details ? self.prefix(of: line) : []
         // Clients split at newlines; a line without one would swallow the next line's details.
-        if details || timestamps, payload.last != UInt8(ascii: "\n") { payload.append(UInt8(ascii: "\n")) }
-        if isRaw { return ByteBuffer(bytes: payload) }
-        return StreamFrame.frame(line.stream == .stdout ? .output : .error, payload)
+        let needsEnd: Bool = (details || timestamps) && line.text.last != UInt8(ascii: "\n")
+        let length: Int = time.utf8.count + prefix.count + line.text.count + (needsEnd ? 1 : 0)
+        if !isRaw { StreamFrame.writeHeader(line.stream == .stdout ? .output : .error, length: length, to: &frames) }
+        if timestamps { frames.writeString(time) }
+        frames.writeBytes(prefix)
+        frames.writeBytes(line.text)
+        if needsEnd { frames.writeInteger(UInt8(ascii: "\n")) }
+    }
+
+    private mutating func prefix(of line: LogLine) -> [UInt8] {
+        let origin = Origin(task: line.task, node: line.node, keptName: line.keptName, isNotice: line.stream == .notice)
+        if let prefix = known[origin] { return prefix }
+        let prefix = Array((attributes(of: line) + " ").utf8)
+        known[origin] = prefix
+        return prefix
     }
 
     /// The attributes from which `docker service logs` gets the task and node. It rejects lines without them.

@@ -92,12 +92,14 @@ extension MonitorAPI {
 
     @concurrent
     private static func write(
-        _ lines: AsyncThrowingStream<LogLine, any Error>, _ framing: LogFraming,
+        _ lines: AsyncThrowingStream<[LogLine], any Error>, _ framing: LogFraming,
         to writer: inout any ResponseBodyWriter
     ) async throws {
+        var framing: LogFraming = framing
         do {
-            for try await line in lines {
-                try await writer.write(framing.frame(line))
+            for try await batch in lines {
+                var rest: ArraySlice<LogLine> = batch[...]
+                while !rest.isEmpty { try await writer.write(framing.frames(taking: &rest)) }
             }
         } catch let failure as Failure {
             try await writer.write(StreamFrame.failure(failure))

@@ -36,36 +36,37 @@ package struct TaskLogOptions: ParsableArguments {
         try request.search(for: grep)
         if let since { request.parameters.append(("since", try TaskLogOptions.time(since, now: Date()))) }
         if let until { request.parameters.append(("until", try TaskLogOptions.time(until, now: Date()))) }
-        var printer = LogPrinter(
+        var labels = LogLabels(
             names: isRaw || noResolve ? [:] : try await names(in: path, query, engine), isWhole: isWhole,
-            showsTaskIDs: !noTaskIds,
-            hasTime: timestamps, isRaw: isRaw)
+            showsTaskIDs: !noTaskIds)
+        var columns = LogColumns()
         var asked: Set<String> = []
         var hasFailed = false
-        nonisolated(nonsending) func show(_ frame: LogDemultiplexer.Frame) async throws {
-            // Fetch the names again for a task that was created or placed since the last fetch.
-            if !noResolve, let id = printer.unknownID(of: frame), !asked.contains(id) {
-                printer.names.merge(try await names(in: path, query, engine)) { _, new in new }
-                if printer.names[id] == nil {
-                    // A node with kept logs may have no task. The ID stands in for a name that cannot be found.
-                    let node = try? await engine.get(["nodes", id], as: Docker.Node.self)
-                    printer.names[id] = node?.Description?.Hostname
+        nonisolated(nonsending) func show(_ frames: [LogDemultiplexer.Frame]) async throws {
+            let batch = LogColumns.Batch(frames, hasTime: timestamps, hasDetails: !isRaw)
+            for line in columns.unnamed(in: batch) {
+                // Fetch the names again for a task that was created or placed since the last fetch.
+                if !noResolve, let id = labels.unknownID(of: line), !asked.contains(id) {
+                    labels.names.merge(try await names(in: path, query, engine)) { _, new in new }
+                    if labels.names[id] == nil {
+                        // A node with kept logs may have no task. The ID stands in for a name that cannot be found.
+                        let node = try? await engine.get(["nodes", id], as: Docker.Node.self)
+                        labels.names[id] = node?.Description?.Hostname
+                    }
+                    asked.insert(id)
                 }
-                asked.insert(id)
+                columns.name(line, labels.label(of: line))
             }
-            Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
+            for run in columns.output(of: batch) { Console.write(bytes: run.bytes, toError: run.stream != 1) }
             // A followed log may be resumed after an error.
-            hasFailed = frame.isDaemonError(inTerminal: isTerminal)
+            if let last = frames.last { hasFailed = last.isDaemonError(inTerminal: isTerminal) }
         }
         do {
             if LogPosition.canResume(request) {
                 var log = try await FollowedLog(request, engine)
                 try await log.read(show)
             } else {
-                let response = try await engine.logs(request)
-                try await response.read { frames in
-                    for frame in frames { try await show(frame) }
-                }
+                try await engine.logs(request).read(show)
             }
         } catch let failure as CommandFailure {
             throw failure

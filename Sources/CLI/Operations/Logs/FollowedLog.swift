@@ -4,31 +4,10 @@ import Primitives
 import StackClient
 package import SwarmClient
 
-/// Records which lines of a followed log were shown, so that a later request continues after them. Pure.
-///
-/// Times increase within the log of a task, but not across tasks, so each task has its own mark.
+/// The requests for a followed log: the first, and those that continue after the lines that were shown. Pure.
 package struct LogPosition {
-    typealias Frame = LogDemultiplexer.Frame
-
-    private struct Stream: Hashable {
-        var task: String
-        var number: UInt8
-    }
-
     private let asked: LogRequest
-    /// Whether `--tail` may have left out lines.
-    private let hasTail: Bool
-    /// The time before which `--tail` left out lines; nil if it left out none.
-    private var start: Timestamp?
-    /// The time of each stream's last line.
-    private var marks: [Stream: Timestamp] = [:]
-    /// The marks when the log was last resumed; nil before that.
-    private var resumedAt: [Stream: Timestamp]?
-    /// The time of each task's last line, until the resumed log has a line of that task. If this is a later one, the
-    /// last line was rotated away.
-    private var unconfirmed: [String: Timestamp] = [:]
-    /// The tasks that may have lost lines in this way, in the order of discovery.
-    private(set) var gaps: [String] = []
+    var marks: LogMarks
 
     /// Whether the lines can be told apart without changing the output. The daemon ends each line that has a prefix with
     /// a newline, which output without prefixes must not gain.
@@ -39,8 +18,9 @@ package struct LogPosition {
     /// - Parameter start: the daemon's time, for a request without past lines; otherwise nil.
     init(_ asked: LogRequest, start: Timestamp?) {
         self.asked = asked
-        self.start = start
-        hasTail = (Int(asked.tail) ?? -1) >= 0
+        marks = LogMarks(
+            start: start, hasTail: (Int(asked.tail) ?? -1) >= 0, showsTimes: asked.hasTimes,
+            showsDetails: asked.hasDetails)
     }
 
     /// The first request. Its lines have times and tasks, whether or not the user asked for them.
@@ -53,41 +33,12 @@ package struct LogPosition {
     /// Returns the request that continues the log. It begins where the first did, because a task without a mark may have
     /// lines from any time since then.
     mutating func resume() -> LogRequest {
-        resumedAt = marks
-        unconfirmed = Dictionary(marks.map { ($0.key.task, $0.value) }, uniquingKeysWith: max)
         var next = request
         next.tail = "all"
-        guard let start else { return next }
-        let since = min(start, marks.values.min() ?? start)
+        guard let since = marks.resume() else { return next }
         next.parameters.removeAll { $0.0 == "since" }
         next.parameters.append(("since", since.rfc3339))
         return next
-    }
-
-    /// Passes the line to `show` in the form that the user asked for, unless it was shown or left out before. A line
-    /// counts as shown once `show` has returned.
-    mutating func pass(_ frame: Frame, to show: (Frame) async throws -> Void) async throws {
-        guard let line = PrefixedLogLine(frame, hasTime: true, hasDetails: true),
-            let time = Timestamp(rfc3339: line.time ?? "")
-        else { return try await show(frame) }
-        var shown = line
-        if !asked.hasTimes { shown.time = nil }
-        if !asked.hasDetails { shown.details = nil }
-        // A notice names a task, but has the manager's time.
-        if line.isNotice { return try await show(shown.frame) }
-        let stream = Stream(task: line.task, number: line.stream)
-        if let last = unconfirmed.removeValue(forKey: line.task), time > last { gaps.append(line.task) }
-        guard isNew(time, in: stream) else { return }
-        try await show(shown.frame)
-        marks[stream] = time
-        // Past lines arrive in time order, so the first is the oldest.
-        if hasTail, start == nil { start = time }
-    }
-
-    private func isNew(_ time: Timestamp, in stream: Stream) -> Bool {
-        guard let resumedAt else { return true }
-        if let mark = resumedAt[stream] { return time > mark }
-        return time >= (start ?? time)
     }
 }
 
@@ -108,14 +59,16 @@ package struct FollowedLog {
         position = LogPosition(request, start: start)
     }
 
-    /// Calls `show` with each line, until the log ends or the daemon stays away.
-    package mutating func read(_ show: (Frame) async throws -> Void) async throws {
+    /// Calls `show` with the lines of each chunk, until the log ends or the daemon stays away.
+    ///
+    /// - Parameter show: must print none of the lines if it throws, because they are asked for again.
+    package mutating func read(_ show: ([Frame]) async throws -> Void) async throws {
         var response = try await engine.logs(position.request)
         var outageStart: ContinuousClock.Instant?
         while true {
             let opened = ContinuousClock.now
             guard let loss = try await readUntilLoss(response, show) else {
-                if position.gaps.isEmpty { return }
+                if position.marks.gaps.isEmpty { return }
                 throw LogResponse.incomplete
             }
             // A stream that breaks at once belongs to the same outage, so that the attempts end.
@@ -130,17 +83,19 @@ package struct FollowedLog {
 
     /// - Returns: how the daemon went away; nil if the log has ended.
     private mutating func readUntilLoss(
-        _ response: LogResponse, _ show: (Frame) async throws -> Void
+        _ response: LogResponse, _ show: ([Frame]) async throws -> Void
     ) async throws -> CommandFailure? {
-        var current = position
-        defer { position = current }
+        var current: LogMarks = position.marks
+        defer { position.marks = current }
         var hasDaemonError = false
         do {
             try await response.read(inLines: response.request.isTerminal) { frames in
-                let known = current.gaps.count
-                for frame in frames {
-                    try await current.pass(frame, to: show)
-                    if frame.isDaemonError(inTerminal: response.request.isTerminal) { hasDaemonError = true }
+                var next: LogMarks = current
+                try await show(next.admit(frames))
+                let known: Int = current.gaps.count
+                current = next
+                if frames.contains(where: { $0.isDaemonError(inTerminal: response.request.isTerminal) }) {
+                    hasDaemonError = true
                 }
                 for task in current.gaps[known...] {
                     Console.error("lines of task \(task) may be missing: its log was rotated while the daemon was away")

@@ -186,7 +186,7 @@ struct ClusterAdapter: ClusterPort {
 
     func logs(
         of tasks: [TaskID], following scope: LogScope?, options: LogOptions
-    ) -> AsyncThrowingStream<LogLine, any Error> {
+    ) -> AsyncThrowingStream<[LogLine], any Error> {
         do {
             let manager = try manager()
             guard let runtime = daemon.runtime else {

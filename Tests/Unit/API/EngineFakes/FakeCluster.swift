@@ -202,7 +202,7 @@ public actor FakeCluster: ClusterPort {
 
     public nonisolated func logs(
         of tasks: [TaskID], following scope: LogScope?, options: LogOptions
-    ) -> AsyncThrowingStream<LogLine, any Error> {
+    ) -> AsyncThrowingStream<[LogLine], any Error> {
         AsyncThrowingStream { continuation in
             let found = lines.sorted { $0.value < $1.value }.filter { stream, text in
                 stream == .notice || options.grep?.isFound(in: Array(text.utf8)) != false
@@ -212,7 +212,7 @@ public actor FakeCluster: ClusterPort {
                     LogLine(task: task, node: NodeID(value: 77), stream: stream, time: clock, text: Array(text.utf8))
                 }
             }
-            for line in all.suffix(options.newest ?? all.count) { continuation.yield(line) }
+            continuation.yield(all.suffix(options.newest ?? all.count))
             if options.grep?.text == "too many" {
                 continuation.finish(throwing: Failure(.resourceExhausted, "the matches take too much memory"))
             }

@@ -47,42 +47,37 @@ import Testing
     }
 
     /// Returns the texts after the times.
-    private func shown(_ frames: [Frame], _ position: inout LogPosition) async throws -> [String] {
-        var texts: [String] = []
-        for frame in frames {
-            try await position.pass(frame) { (passed: Frame) in
-                let text = passed.bytes.dropFirst(time(0).utf8.count + 1).dropLast()
-                texts.append(String(decoding: text, as: UTF8.self))
-            }
+    private func shown(_ frames: [Frame], _ position: inout LogPosition) -> [String] {
+        position.marks.admit(frames).map {
+            String(decoding: $0.bytes.dropFirst(time(0).utf8.count + 1).dropLast(), as: UTF8.self)
         }
-        return texts
     }
 
-    @Test func eachTaskContinuesAfterItsOwnLastLine() async throws {
+    @Test func eachTaskContinuesAfterItsOwnLastLine() {
         var position = LogPosition(request(tail: "all"), start: nil)
         let notice = line(9, of: "b", details: ",swarm.notice=1")
-        let before = try await shown([line(5, of: "a"), line(2, of: "b"), notice], &position)
+        let before = shown([line(5, of: "a"), line(2, of: "b"), notice], &position)
         #expect(before == ["a5", "b2", "b9"])
         let resumed = position.resume()
         #expect(resumed.parameters.isEmpty)
         let all = [line(1, of: "c"), line(2, of: "b"), line(3, of: "b"), line(5, of: "a"), line(6, of: "a")]
-        let after = try await shown(all, &position)
+        let after = shown(all, &position)
         #expect(after == ["c1", "b3", "a6"])
-        #expect(position.gaps.isEmpty)
+        #expect(position.marks.gaps.isEmpty)
         _ = position.resume()
-        _ = try await shown([line(3, of: "b"), line(8, of: "a")], &position)
-        #expect(position.gaps == ["a"], "its last line was rotated away")
+        _ = shown([line(3, of: "b"), line(8, of: "a")], &position)
+        #expect(position.marks.gaps == ["a"], "its last line was rotated away")
     }
 
-    @Test func linesThatTheTailLeftOutStayOut() async throws {
+    @Test func linesThatTheTailLeftOutStayOut() {
         var position = LogPosition(request(tail: "1"), start: nil)
-        _ = try await shown([line(4, of: "a"), line(2, of: "b")], &position)
+        _ = shown([line(4, of: "a"), line(2, of: "b")], &position)
         let resumed = position.resume()
         let since: [String] = resumed.parameters.map { $0.1 }
         #expect(resumed.tail == "all")
         #expect(since == [time(2)])
         let all = [line(2, of: "b"), line(3, of: "a"), line(3, of: "c"), line(4, of: "a"), line(5, of: "c")]
-        let after = try await shown(all + [line(3, of: "b")], &position)
+        let after = shown(all + [line(3, of: "b")], &position)
         #expect(after == ["c5", "b3"])
     }
 
@@ -90,6 +85,27 @@ import Testing
         var position = LogPosition(request(tail: "0"), start: Timestamp(rfc3339: time(3)))
         let since: [String] = position.resume().parameters.map { $0.1 }
         #expect(since == [time(3)])
+    }
+
+    @Test func namesArePaddedAndLinesOfOneStreamAreJoined() {
+        var error: Frame = line(3, of: "a")
+        error.stream = 2
+        let frames: [Frame] = [
+            line(1, of: "a"), line(2, of: "bb"), error, line(4, of: "c"), Frame(stream: 3, bytes: Array("lost".utf8)),
+        ]
+        let batch = LogColumns.Batch(frames, hasTime: true, hasDetails: true)
+        var columns = LogColumns()
+        let unnamed: [PrefixedLogLine] = columns.unnamed(in: batch)
+        #expect(unnamed.map(\.task) == ["a", "bb", "c"])
+        for line in unnamed { columns.name(line, line.task == "c" ? "" : line.task) }
+        #expect(columns.unnamed(in: batch).isEmpty)
+        let runs: [String] = columns.output(of: batch).map {
+            "\($0.stream):" + String(decoding: $0.bytes, as: UTF8.self)
+        }
+        let expected: [String] = [
+            "1:\(time(1)) a    | a1\n\(time(2)) bb    | bb2\n", "2:\(time(3)) a     | a3\n", "1:c4\n", "3:lost",
+        ]
+        #expect(runs == expected)
     }
 
     @Test func aFollowedLogContinuesAfterALostConnection() async throws {

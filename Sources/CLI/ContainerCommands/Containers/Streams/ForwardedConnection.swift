@@ -1,3 +1,4 @@
+import ByteStreams
 import Glibc
 import LinuxSystem
 import NIOCore

@@ -1,6 +1,6 @@
+import ByteStreams
 import Glibc
 import NIOCore
-import Operations
 import SwarmClient
 
 /// Writes a program's output to standard output and standard error.

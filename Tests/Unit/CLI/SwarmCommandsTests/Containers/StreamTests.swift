@@ -1,3 +1,4 @@
+import ByteStreams
 import DockerSchema
 import Foundation
 import NIOCore
@@ -36,6 +37,13 @@ import Testing
             }
         }
         #expect(streams == [1: Array("abc".utf8), 2: Array("!".utf8)])
+    }
+
+    @Test func framesOfOneStreamThatArriveTogetherAreWrittenTogether() {
+        let sent: [(UInt8, UInt8)] = [(1, 97), (1, 98), (2, 33), (1, 99)]
+        var frames = OutputFrames()
+        let pieces = frames.add(ByteBuffer(bytes: sent.flatMap { [$0.0, 0, 0, 0, 0, 0, 0, 1, $0.1] }))
+        #expect(pieces.map { "\($0.stream):" + String(buffer: $0.bytes) } == ["1:ab", "2:!", "1:c"])
     }
 
     /// `swarmctl build --output - . | head` still has to remove a container after the pipe closes.

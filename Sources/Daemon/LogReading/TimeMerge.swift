@@ -1,14 +1,12 @@
+import Primitives
+
 /// Merges several time-ordered sources by always taking the oldest of their first elements.
-public struct TimeMerge<Element> {
+struct TimeMerge<Element> {
     /// At most one element per source, newest first.
     private var heads: [(time: Timestamp, source: Int, element: Element)] = []
 
-    public init() {}
-
-    public var isEmpty: Bool { heads.isEmpty }
-
     /// Adds a source's next element. Call it only after the source's previous element was taken.
-    public mutating func add(_ element: Element, at time: Timestamp, from source: Int) {
+    mutating func add(_ element: Element, at time: Timestamp, from source: Int) {
         var (low, high) = (0, heads.count)
         while low < high {
             let middle = (low + high) / 2
@@ -18,7 +16,7 @@ public struct TimeMerge<Element> {
     }
 
     /// - Returns: the oldest element; nil if there is none.
-    public mutating func next() -> (source: Int, element: Element)? {
+    mutating func next() -> (source: Int, element: Element)? {
         heads.popLast().map { ($0.source, $0.element) }
     }
 }

@@ -18,6 +18,7 @@ package struct OutputFrames {
 
     package var isWithinFrame: Bool { !header.isEmpty }
 
+    /// - Returns: one piece for each run of frames in the same stream.
     package mutating func add(_ buffer: ByteBuffer) -> [Piece] {
         var buffer = buffer
         var pieces: [Piece] = []
@@ -26,7 +27,11 @@ package struct OutputFrames {
                 let count = min(missingBytes, buffer.readableBytes)
                 guard let bytes = buffer.readSlice(length: count) else { break }
                 missingBytes -= count
-                pieces.append(Piece(stream: header[0], bytes: bytes))
+                if pieces.last?.stream == header[0] {
+                    pieces[pieces.count - 1].bytes.writeImmutableBuffer(bytes)
+                } else {
+                    pieces.append(Piece(stream: header[0], bytes: bytes))
+                }
                 if missingBytes == 0 { header = [] }
             } else {
                 header += buffer.readBytes(length: min(8 - header.count, buffer.readableBytes)) ?? []
