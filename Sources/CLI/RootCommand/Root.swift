@@ -143,19 +143,19 @@ public struct Swarmctl: AsyncParsableCommand {
         // Swift reads the arguments from /proc. Without it, every command would look like a request for help.
         guard !CommandLine.arguments.isEmpty else {
             Console.error("swarmctl: cannot read the command line: /proc is not mounted (`mount -t proc proc /proc`)")
-            leave(CommandFailure.Status.refused.rawValue)
+            ProcessEnd.leave(CommandFailure.Status.refused.rawValue)
         }
         let given = Array(CommandLine.arguments.dropFirst())
         // ArgumentParser's own `--version` is not used, because it would also match in a program's arguments.
         if [["-v"], ["--version"]].contains(given) {
             Console.line("swarmctl version \(EngineVersion.current)")
-            leave(0)
+            ProcessEnd.leave(0)
         }
         do {
             let arguments = try placed(given)
             if let text = Overview.text(for: arguments) {
                 Console.line(text)
-                leave(0)
+                ProcessEnd.leave(0)
             }
             type = command(in: arguments[...]).1
             if connectsEarly(arguments) { EngineClient.connectInBackground() }
@@ -165,14 +165,14 @@ public struct Swarmctl: AsyncParsableCommand {
             } else {
                 try command.run()
             }
-            leave(0)
+            ProcessEnd.leave(0)
         } catch let failure as CommandFailure {
             Console.error("swarmctl: \(failure.message)")
-            leave(failure.status.rawValue)
+            ProcessEnd.leave(failure.status.rawValue)
         } catch {
             if let failure = CommandFailure(ofConnection: error) {
                 Console.error("swarmctl: \(failure.message)")
-                leave(failure.status.rawValue)
+                ProcessEnd.leave(failure.status.rawValue)
             }
             let isWrong = exitCode(for: error) == .validationFailure
             if isWrong, let fault = CommandNames.fault(ofOptions: given, for: type) {
@@ -181,7 +181,7 @@ public struct Swarmctl: AsyncParsableCommand {
             guard isWrong, type is any ProgramCommand.Type else { leave(with: error) }
             // Exit codes below 125 are reserved for the container's program.
             Console.error(fullMessage(for: error))
-            leave(CommandFailure.Status.notStarted.rawValue)
+            ProcessEnd.leave(CommandFailure.Status.notStarted.rawValue)
         }
     }
 
@@ -189,13 +189,6 @@ public struct Swarmctl: AsyncParsableCommand {
     private static func leave(with error: any Error) -> Never {
         let (text, code) = (fullMessage(for: error), exitCode(for: error))
         if !text.isEmpty { code.isSuccess ? print(text) : Console.error(text) }
-        leave(code.rawValue)
-    }
-
-    /// exit(3) would destroy static C++ objects that other threads, such as those of an open request, still use.
-    private static func leave(_ status: Int32) -> Never {
-        LocalTerminal.restore()
-        fflush(nil)
-        _exit(status)
+        ProcessEnd.leave(code.rawValue)
     }
 }

@@ -51,6 +51,11 @@ if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
     echo "ManagerNode must not import WorkerNode" >&2
     failed=1
 fi
+# exit(3) runs destructors while other threads still use their objects.
+if grep -rnE '^[^/]*\b(_?exit\(|atexit\b)' Sources/CLI --include='*.swift' --exclude=ProcessEnd.swift >&2; then
+    echo "swarmctl ends with ProcessEnd.leave" >&2
+    failed=1
+fi
 # A cancelled Task.sleep keeps its memory until its time is over, which adds up in a daemon.
 if grep -rnF 'Task.sleep(' Sources --exclude-dir={CLI,Tools} --exclude={Clock,PollTimer}.swift >&2; then
     echo "the daemon's code sleeps with Clock.sleep" >&2

@@ -27,13 +27,13 @@ package final class CommandInterruption: Sendable {
                     let deadline = Task {
                         try await Task.sleep(for: .seconds(CommandLimits.farewellSeconds))
                         Console.error("swarmctl: \(text())\nThe daemon does not answer, so it does not know of this")
-                        exit(128 + number)
+                        ProcessEnd.leave(128 + number)
                     }
                     await farewell()
                     deadline.cancel()
                 }
                 Console.error("swarmctl: \(text())")
-                exit(128 + number)
+                ProcessEnd.leave(128 + number)
             }
         }
     }

@@ -22,11 +22,11 @@ struct TemporaryContainer {
             var isLeaving = false
             for await number in signals.numbers {
                 // A second signal exits without waiting for the daemon.
-                if isLeaving { exit(128 + number) }
+                if isLeaving { ProcessEnd.leave(128 + number) }
                 isLeaving = true
                 Task<Void, Never> {
                     _ = try? await TemporaryContainer.remove(path, engine)
-                    exit(128 + number)
+                    ProcessEnd.leave(128 + number)
                 }
             }
         }

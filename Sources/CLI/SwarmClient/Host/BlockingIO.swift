@@ -18,7 +18,7 @@ package enum BlockingIO {
     package static func detach(_ body: @escaping @Sendable () -> Void) {
         do { try SystemThread.start(name: "swarmctl", body) } catch {
             Console.error("cannot start a thread: \(error). Raise the limit on processes (ulimit -u), or free memory")
-            exit(1)
+            ProcessEnd.leave(1)
         }
     }
 

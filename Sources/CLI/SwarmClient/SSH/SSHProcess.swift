@@ -74,10 +74,9 @@ package final class SSHProcess: Sendable {
     package func duringLogin<Value>(_ body: () throws -> Value) rethrows -> Value {
         SSHProcess.loggingIn.store(id, ordering: .sequentiallyConsistent)
         defer { SSHProcess.loggingIn.store(0, ordering: .sequentiallyConsistent) }
-        atexit { SSHProcess.endLogin() }
         for number in [SIGHUP, SIGINT, SIGQUIT, SIGTERM] {
             var action = sigaction()
-            // A command that handles the signal itself leaves by exit(3).
+            // A command that handles the signal itself leaves by ``ProcessEnd``.
             guard sigaction(number, nil, &action) == 0, action.__sigaction_handler.sa_handler == nil else { continue }
             // After the login, this handler does what the default action does.
             signal(number) { number in
@@ -89,7 +88,7 @@ package final class SSHProcess: Sendable {
         return try body()
     }
 
-    private static func endLogin() {
+    static func endLogin() {
         let id = loggingIn.load(ordering: .sequentiallyConsistent)
         if id > 0 { kill(id, SIGTERM) }
     }

@@ -84,7 +84,7 @@ package struct CommandOutput: Sendable {
             // A lost diagnostic changes neither the command's work nor its exit status.
             if descriptor == STDERR_FILENO { return }
             self.error("\(error)")
-            exit(1)
+            ProcessEnd.leave(1)
         }
     }
 }

@@ -81,7 +81,7 @@ package enum Console {
     /// Reads a line of standard input, without its end; nil if the input has ended.
     package static func inputLine(limit: Int = ModelLimits.secretBytes) throws -> String? {
         var bytes: [UInt8] = []
-        // From glibc 2.38, exit(3) waits for the lock of standard input, which would delay Ctrl-C until the answer.
+        // ``ProcessEnd`` flushes, and so waits for the lock of standard input, which would delay Ctrl-C until the answer.
         while case let byte = getchar_unlocked(), byte != 0x0a {
             if byte == EOF {
                 if bytes.isEmpty { return nil }

@@ -25,19 +25,15 @@ package enum LocalTerminal {
     ///
     /// - Parameter keepsOutput: keeps output processing, so that printed lines still begin in the first column.
     package static func makeRaw(keepsOutput: Bool = false) throws {
-        let isFirst = try settings.withLock { before in
+        try settings.withLock { before in
             var current = termios()
             guard tcgetattr(STDIN_FILENO, &current) == 0 else { throw failure }
-            let isFirst = before == nil
             before = before ?? current
             let output = current.c_oflag
             cfmakeraw(&current)
             if keepsOutput { current.c_oflag = output }
             guard tcsetattr(STDIN_FILENO, TCSANOW, &current) == 0 else { throw failure }
-            return isFirst
         }
-        // Restore on any exit: a shell whose terminal stays raw echoes nothing.
-        if isFirst { atexit { LocalTerminal.restore() } }
     }
 
     /// Switches to raw mode again after another process has changed it.

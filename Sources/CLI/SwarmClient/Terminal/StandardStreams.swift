@@ -83,7 +83,7 @@ package final class OutputWriter: Sendable {
                 _ = try waitFor(descriptor, POLLOUT)
             } else if errno == EPIPE {
                 guard exitsWhenUnread else { throw Unread() }
-                exit(0)
+                ProcessEnd.leave(0)
             } else if errno != EINTR {
                 throw CommandFailure("cannot write the output: \(String(cString: strerror(errno)))")
             }

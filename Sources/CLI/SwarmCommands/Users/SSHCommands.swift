@@ -90,7 +90,7 @@ struct SSHForcedCommand: AsyncParsableCommand {
             Console.error(
                 "swarmctl: the session of \(session.user) has ended: the user was changed or removed, or swarmd has stopped"
             )
-            _exit(CommandFailure.Status.refused.rawValue)
+            ProcessEnd.leave(CommandFailure.Status.refused.rawValue)
         }
         switch request {
         case .greeting: Console.line("You are \(session.user). \(usage).")

@@ -67,21 +67,18 @@ package final class SignalForwarder: Sendable {
         guard let abandon = target.abandon else { return }
         LocalTerminal.restore()
         await abandon()
-        exit(128 + number)
+        ProcessEnd.leave(128 + number)
     }
 
     private static func pass(_ number: Int32, to target: Target, _ interrupts: Int) async {
-        guard let path = target.signalling else {
-            LocalTerminal.restore()
-            exit(128 + number)
-        }
+        guard let path = target.signalling else { ProcessEnd.leave(128 + number) }
         guard interrupts < CommandLimits.interruptsMax else {
             await abandon(target, after: number)
             LocalTerminal.restore()
             Console.error(
                 "swarmctl: detached after \(interrupts) signals; the container is still running: `swarmctl kill` stops it"
             )
-            exit(128 + number)
+            ProcessEnd.leave(128 + number)
         }
         do {
             try await target.engine.send("POST", path, [("signal", "\(number)")])
