@@ -583,7 +583,7 @@ let shells: [Target] = [
         "SwarmClient",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
-            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
+            "Archives", asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
         ], for: .size, startsFast: true),
     module("LocalLab", ["Primitives", "LinuxSystem", "SwarmClient", argumentParser], for: .none),
     module(

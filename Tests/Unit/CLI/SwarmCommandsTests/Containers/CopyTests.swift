@@ -83,6 +83,15 @@ import Testing
         }
     }
 
+    @Test func smallFilesAreSentTogether() async throws {
+        try await withFolder { folder in
+            for number in 0..<300 { try Data([1]).write(to: URL(fileURLWithPath: "\(folder)/\(number)")) }
+            var sizes: [Int] = []
+            for try await piece in LocalArchive(path: folder, name: "") { sizes.append(piece.readableBytes) }
+            #expect(sizes.count == 2 && sizes[0] == CommandLimits.uploadPieceBytes, "\(sizes)")
+        }
+    }
+
     /// `ping` in an image needs file capabilities, and their loss would be silent.
     @Test(.enabled(if: geteuid() == 0, "file capabilities are root's to give"))
     func aProgramKeepsItsCapabilities() async throws {

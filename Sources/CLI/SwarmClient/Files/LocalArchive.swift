@@ -3,7 +3,6 @@ import FoundationEssentials
 import Glibc
 import LinuxSystem
 package import NIOCore
-package import SwarmClient
 
 /// A local file or directory as a tar archive, generated on demand.
 package struct LocalArchive: AsyncSequence, Sendable {
@@ -23,7 +22,16 @@ package struct LocalArchive: AsyncSequence, Sendable {
 
         fileprivate init(pending: [(String, String)]) { self.pending = pending }
 
+        /// Joins small files, because each piece costs a write here and a read in the daemon.
         package mutating func next() async throws -> ByteBuffer? {
+            guard var piece = try nextPart() else { return nil }
+            while piece.readableBytes < CommandLimits.uploadPieceBytes, let part = try nextPart() {
+                piece.writeImmutableBuffer(part)
+            }
+            return piece
+        }
+
+        private mutating func nextPart() throws -> ByteBuffer? {
             if let piece = try TarContent.next(of: &file, loss: "copied: copy it again") { return piece }
             guard let (path, name) = pending.popLast() else {
                 guard !isAtEnd else { return nil }
@@ -34,7 +42,7 @@ package struct LocalArchive: AsyncSequence, Sendable {
             if entry.kind == .folder {
                 let names = try FileManager.default.contentsOfDirectory(atPath: path).sorted(by: >)
                 pending += names.map { (path + "/" + $0, name.isEmpty ? $0 : name + "/" + $0) }
-                if name.isEmpty { return try await next() }
+                if name.isEmpty { return try nextPart() }
             } else if entry.kind == .file, entry.sizeBytes > 0 {
                 file = try TarContent(of: entry, at: path)
             }
@@ -63,7 +71,7 @@ package struct LocalArchive: AsyncSequence, Sendable {
         }
     }
 
-    static func attributes(of path: String) throws -> [String: [UInt8]] {
+    package static func attributes(of path: String) throws -> [String: [UInt8]] {
         do throws(Errno) {
             return try PortableAttributes.content(ofFile: path)
         } catch { throw CommandFailure("cannot read the extended attributes of \(path): \(error)") }

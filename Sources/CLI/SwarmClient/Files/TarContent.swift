@@ -1,17 +1,16 @@
-import Archives
+package import Archives
 import Glibc
-import NIOCore
-import SwarmClient
+package import NIOCore
 
 /// Reads a file's content in chunks for an archive. Bytes appended since its size was read are omitted.
-struct TarContent {
+package struct TarContent {
     private let reader: ChunkReader
     private let path: String
     private var missingBytes: Int64
     private let padding: Int
     private var check = RewriteCheck()
 
-    init(of entry: TarEntry, at path: String) throws {
+    package init(of entry: TarEntry, at path: String) throws {
         do { reader = try ChunkReader(path: path) } catch { throw LocalArchive.failure("read", path) }
         self.path = path
         missingBytes = entry.sizeBytes
@@ -21,7 +20,7 @@ struct TarContent {
     /// Returns the next chunk, or nil if no file is being read. Clears `content` after the last chunk.
     ///
     /// - Parameter loss: the end of the error message for a file that shrank.
-    static func next(of content: inout TarContent?, loss: String) throws -> ByteBuffer? {
+    package static func next(of content: inout TarContent?, loss: String) throws -> ByteBuffer? {
         guard var current = content else { return nil }
         let room = Int(min(current.missingBytes, Int64(CommandLimits.uploadPieceBytes)))
         let data = try current.reader.read(upTo: room)
@@ -37,7 +36,7 @@ struct TarContent {
         return ByteBuffer(bytes: isWhole ? data + [UInt8](repeating: 0, count: current.padding) : data)
     }
 
-    static func failure(_ path: String, _ loss: String) -> CommandFailure {
+    package static func failure(_ path: String, _ loss: String) -> CommandFailure {
         CommandFailure("\(path) became shorter or was rewritten while it was \(loss)")
     }
 }

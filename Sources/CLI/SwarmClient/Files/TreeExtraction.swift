@@ -1,12 +1,11 @@
-import Archives
+package import Archives
 import Glibc
 import LinuxSystem
 import NIOCore
-import SwarmClient
 
 /// Extracts an archive below a local directory. The archive comes from a container and is untrusted: no path or link in
 /// it can escape the directory.
-struct TreeExtraction: ~Copyable {
+package struct TreeExtraction: ~Copyable {
     private let root: AnchoredFolder
     /// Whether the archive's paths begin with the name of the requested file or directory.
     private let hasRootName: Bool
@@ -15,9 +14,9 @@ struct TreeExtraction: ~Copyable {
     private var file: (descriptor: SharedDescriptor, entry: TarEntry)?
     /// Directories get their permissions and times last, because they may be read-only.
     private var folders: [(path: String, entry: TarEntry)] = []
-    private(set) var writtenBytes: Int64 = 0
+    package private(set) var writtenBytes: Int64 = 0
 
-    init(folder: String, name: String, hasRootName: Bool) throws {
+    package init(folder: String, name: String, hasRootName: Bool) throws {
         do throws(Errno) {
             root = try AnchoredFolder(path: folder)
         } catch { throw CommandFailure("cannot write to \(folder): \(error)") }
@@ -25,7 +24,7 @@ struct TreeExtraction: ~Copyable {
         self.hasRootName = hasRootName
     }
 
-    mutating func add(_ part: TarReader.Part) throws {
+    package mutating func add(_ part: TarReader.Part) throws {
         switch part {
         case .content(let bytes):
             guard let file else { return }
@@ -42,7 +41,7 @@ struct TreeExtraction: ~Copyable {
     }
 
     /// Must be called after the last part.
-    mutating func finish() throws {
+    package mutating func finish() throws {
         finishFile()
         for (path, entry) in folders.reversed() {
             do throws(Errno) {
