@@ -81,6 +81,48 @@ public struct ContentDescriptor: Codable, Hashable, Sendable {
     }
 }
 
+extension ContentDescriptor {
+    /// A platform without an architecture or a system counts as none.
+    public init(from decoder: any Decoder) throws {
+        let container = try decoder.container(keyedBy: CodingKeys.self)
+        mediaType = try container.decode(String.self, forKey: .mediaType)
+        digest = try container.decode(ContentDigest.self, forKey: .digest)
+        size = try container.decode(Int64.self, forKey: .size)
+        platform = try container.decodeIfPresent(StatedPlatform.self, forKey: .platform)?.complete
+        annotations = try container.decodeIfPresent([String: String].self, forKey: .annotations)
+    }
+}
+
+private struct StatedPlatform: Decodable {
+    var architecture: String?
+    var os: String?
+    var variant: String?
+
+    var complete: ImagePlatform? {
+        guard let architecture, let os, !architecture.isEmpty, !os.isEmpty else { return nil }
+        return ImagePlatform(architecture: architecture, os: os, variant: variant)
+    }
+}
+
+/// An entry of an index. One with another kind of digest cannot be fetched, and must not keep the others from use.
+public struct IndexEntry: Decodable, Sendable {
+    /// Nil if the digest's algorithm is not sha256.
+    public let descriptor: ContentDescriptor?
+    let platform: ImagePlatform?
+
+    private struct Head: Decodable {
+        var digest: String
+        var platform: StatedPlatform?
+    }
+
+    public init(from decoder: any Decoder) throws {
+        let head = try Head(from: decoder)
+        let isOtherKind: Bool = head.digest.contains(":") && !head.digest.hasPrefix("sha256:")
+        descriptor = isOtherKind ? nil : try ContentDescriptor(from: decoder)
+        platform = head.platform?.complete
+    }
+}
+
 /// An image for one platform: its configuration and its layers, lowest first.
 struct ImageManifest: Codable, Hashable, Sendable {
     var schemaVersion: Int
@@ -105,14 +147,22 @@ struct ManifestList: Codable, Hashable, Sendable {
     var schemaVersion: Int
     var mediaType: String?
     var manifests: [ContentDescriptor]
+    /// The platforms of the entries that were left out for their digests.
+    var unsupported: [ImagePlatform] = []
+
+    private enum CodingKeys: CodingKey {
+        case schemaVersion, mediaType, manifests
+    }
 
     /// The entries that this platform can run, best first. Attestations have the platform `unknown/unknown`. A nested
     /// index among them may have no image for the platform.
     func candidates(for platform: ImagePlatform) -> [ContentDescriptor] {
         let images = manifests.filter { !MediaType.isIndex($0.mediaType) }
-        let fitting =
-            images.first { $0.platform == platform } ?? images.first { $0.platform.map(platform.runs) ?? false }
-        if let fitting { return [fitting] }
+        let runnable = images.filter { $0.platform.map(platform.runs) ?? false }
+        // As Docker does, take amd64/v1 before v2 to v4, which need instructions that a node's processor may lack.
+        let plainest = runnable.min { $0.platform?.variant ?? "v1" < $1.platform?.variant ?? "v1" }
+        let usual = platform.architecture == "amd64" ? plainest : runnable.first
+        if let fitting = images.first(where: { $0.platform == platform }) ?? usual { return [fitting] }
         let indexes = manifests.filter { MediaType.isIndex($0.mediaType) && $0.platform.map(platform.runs) ?? true }
         // The newest variant, such as arm/v7 before arm/v5. An image without one is for v7.
         let narrow = images.filter { $0.platform.map(platform.runsIn32Bits) ?? false }
@@ -144,11 +194,24 @@ struct ManifestList: Codable, Hashable, Sendable {
     /// The single image of the index, for any platform. Ignores signatures and the like, whose platform is unknown.
     var onlyImage: ContentDescriptor? {
         let images = manifests.filter { $0.platform?.os != "unknown" }
-        return images.count == 1 ? images[0] : nil
+        return images.count == 1 && unsupported.isEmpty ? images[0] : nil
     }
 
     var platforms: String {
-        manifests.compactMap { $0.platform?.description }.filter { !$0.hasPrefix("unknown") }.joined(separator: ", ")
+        let others: [String] = unsupported.map { "\($0) (with a digest other than sha256, which is not supported)" }
+        let all: [String] = manifests.compactMap { $0.platform?.description } + others
+        return all.filter { !$0.hasPrefix("unknown") }.joined(separator: ", ")
+    }
+}
+
+extension ManifestList {
+    init(from decoder: any Decoder) throws {
+        let container = try decoder.container(keyedBy: CodingKeys.self)
+        schemaVersion = try container.decode(Int.self, forKey: .schemaVersion)
+        mediaType = try container.decodeIfPresent(String.self, forKey: .mediaType)
+        let entries = try container.decode([IndexEntry].self, forKey: .manifests)
+        manifests = entries.compactMap(\.descriptor)
+        unsupported = entries.filter { $0.descriptor == nil }.compactMap(\.platform)
     }
 }
 
@@ -160,7 +223,7 @@ enum ManifestDocument: Hashable, Sendable {
     private struct Probe: Decodable {
         var schemaVersion: Int?
         var mediaType: String?
-        var manifests: [ContentDescriptor]?
+        var manifests: [IndexEntry]?
         var config: ContentDescriptor?
     }
 
@@ -179,7 +242,7 @@ enum ManifestDocument: Hashable, Sendable {
             let declared = probe.mediaType ?? contentType.flatMap { MediaType.manifests.contains($0) ? $0 : nil }
             if probe.manifests != nil, probe.config == nil, declared.map(MediaType.isIndex) ?? true {
                 let list = try decoder.decode(ManifestList.self, from: data)
-                guard list.manifests.count <= ImageStoreLimits.maximumManifestsPerIndex else {
+                guard probe.manifests?.count ?? 0 <= ImageStoreLimits.maximumManifestsPerIndex else {
                     throw Failure(
                         .resourceExhausted,
                         "the index lists more than \(ImageStoreLimits.maximumManifestsPerIndex) manifests")

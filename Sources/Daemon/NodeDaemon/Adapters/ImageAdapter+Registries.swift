@@ -103,11 +103,11 @@ extension ResolvedImage {
     /// Describes a raw manifest. Only an index lists platforms; the platform of a single manifest is in its image
     /// configuration.
     init(manifest: [UInt8], type: String) {
-        struct Index: Decodable { var manifests: [ContentDescriptor]? }
+        struct Index: Decodable { var manifests: [IndexEntry]? }
         let index = try? DockerJSON.decode(Index.self, from: manifest)
         self.init(
             digest: "\(ContentDigest(hashing: manifest))", mediaType: type, sizeBytes: Int64(manifest.count),
-            platforms: index?.manifests?.compactMap { $0.platform.map(APIImagePlatform.init) } ?? [])
+            platforms: index?.manifests?.compactMap { $0.descriptor?.platform.map(APIImagePlatform.init) } ?? [])
     }
 }
 

@@ -80,6 +80,36 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(list.candidates(for: ImagePlatform(architecture: "arm64", variant: "v8")) == [entries[1]])
     }
 
+    @Test(arguments: [(nil, "v1"), ("v3", "v3")] as [(String?, String)])
+    func theAMD64VariantThatEveryProcessorRunsIsTheDefault(asked: String?, expected: String) {
+        let entries = ["v4", "v3", "v1", "v2"].map { variant in
+            var entry = ContentDescriptor(mediaType: MediaType.ociManifest, digest: .init(hashing: []), size: 1)
+            entry.platform = ImagePlatform(architecture: "amd64", variant: variant)
+            return entry
+        }
+        let list = ManifestList(schemaVersion: 2, manifests: entries)
+        let chosen = list.candidates(for: ImagePlatform(architecture: "amd64", variant: asked))
+        #expect(chosen.map(\.platform?.variant) == [expected])
+    }
+
+    @Test func entriesThatCannotBeUsedDoNotHideTheOthers() throws {
+        let mixed = """
+            {"schemaVersion": 2, "manifests": [
+             {"mediaType": "\(MediaType.ociManifest)", "digest": "sha512:\(String(repeating: "0", count: 128))",
+              "size": 1, "platform": {"architecture": "s390x", "os": "linux"}},
+             {"mediaType": "\(MediaType.ociManifest)", "digest": "\(digest("3"))", "size": 1, "platform": {}},
+             {"mediaType": "\(MediaType.ociManifest)", "digest": "\(digest("1"))", "size": 1,
+              "platform": {"architecture": "arm64", "os": "linux"}}]}
+            """
+        guard case .list(let list, _) = try decode(mixed) else {
+            Issue.record("no index")
+            return
+        }
+        #expect(list.candidates(for: ImagePlatform(architecture: "arm64")).first?.digest.description == digest("1"))
+        #expect(list.platforms == "linux/arm64, linux/s390x (with a digest other than sha256, which is not supported)")
+        #expect(throws: (any Error).self) { try decode(mixed.replacing(digest("3"), with: "sha256:00")) }
+    }
+
     @Test func anEntryWithoutAPlatformIsTheLastResort() throws {
         let mixed = """
             {"schemaVersion": 2, "manifests": [
