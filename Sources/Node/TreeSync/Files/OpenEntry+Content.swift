@@ -57,7 +57,9 @@ extension OpenEntry {
     func clone(_ source: OpenEntry) throws(Failure) -> Bool {
         try attempt(to: "clone", source.path) {
             let result = ioctl(number, FileConstants.clone, source.number)
-            if result == -1, [EOPNOTSUPP, ENOTTY, EXDEV, EINVAL, ENOSYS, EPERM, EAGAIN, ETXTBSY].contains(errno) {
+            // Without reflinks nothing was shared. ext4 writes a file to the disk at its close if it was truncated.
+            if result == -1, [EOPNOTSUPP, ENOTTY, EXDEV, ENOSYS].contains(errno) { return false }
+            if result == -1, [EINVAL, EPERM, EAGAIN, ETXTBSY].contains(errno) {
                 // A clone that fails may have shared some blocks.
                 try checked(ftruncate(number, 0))
                 return false

@@ -23,6 +23,7 @@ struct BackupRun: Sendable {
     /// Other volumes of the same task. Their failures do not prevent the backup of the ordered one.
     let companions: [BackupOrder]
     let isScheduled: Bool
+    let spent: SpentCopies
     let report: @Sendable (BackupProgress) -> Void
 
     struct Outcome: Sendable {
@@ -184,6 +185,12 @@ struct BackupRun: Sendable {
     }
 
     private func canCopy(_ sources: [BackupSource]) async throws -> Bool {
+        if try await hasRoom(forCopiesOf: sources) { return true }
+        guard await spent.waitUntilRemoved() else { return false }
+        return try await hasRoom(forCopiesOf: sources)
+    }
+
+    private func hasRoom(forCopiesOf sources: [BackupSource]) async throws -> Bool {
         try await OwnThread.run("backup") { [folders] in
             let usable = try DiskRoom(at: folders.path).usableBytes
             if usable > 0, folders.canClone(sources.map(\.files)) { return true }
@@ -195,7 +202,7 @@ struct BackupRun: Sendable {
     /// Freezes the containers only while local copies catch up, so that the repository's speed does not affect them.
     private func saveCopies(_ originals: [BackupSource]) async throws -> Saved {
         let staging = try tasks.volumes.stagingFolder()
-        return try await removing(staging) {
+        do {
             var (sources, copies) = (originals, [TreeSnapshot]())
             report(BackupProgress("copying the files"))
             for index in sources.indices {
@@ -215,7 +222,14 @@ struct BackupRun: Sendable {
                 sources[index] = await measured(sources[index])
                 sources[index].pass.copiedAt = time
             }
-            return Saved(ids: try await read(sources).ids, time: time)
+            let saved = Saved(ids: try await read(sources).ids, time: time)
+            await spent.remove(staging)
+            return saved
+        } catch {
+            // The copy may have filled the disk.
+            await spent.remove(staging)
+            await spent.waitUntilRemoved()
+            throw error
         }
     }
 

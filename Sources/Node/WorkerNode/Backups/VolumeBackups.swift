@@ -22,6 +22,7 @@ public final class VolumeBackups: Sendable {
     private let runFolder: String
     private let log: Logger
     private let turns = Turns()
+    private let spent = SpentCopies()
     private let state = Mutex(State())
 
     private struct State {
@@ -318,7 +319,7 @@ public final class VolumeBackups: Sendable {
     ) async throws -> BackupRun.Outcome {
         let run = BackupRun(
             tasks: tasks, restic: { [self] in try restic($0) }, node: transfers.node, hostname: hostname, order: order,
-            companions: companions, isScheduled: isScheduled, report: report)
+            companions: companions, isScheduled: isScheduled, spent: spent, report: report)
         report(BackupProgress("queued on \(hostname)"))
         let outcome = try await turns.take("") { try await run.run() }
         let others = outcome.result.companions.map { ", with \($0)" }.joined()
