@@ -316,7 +316,7 @@ let drivers: [Target] = [
     module("ContainerRuntime", ["Primitives", "LinuxSystem", "Telemetry", "LaunchProtocol", "CSeccomp"]),
     tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
     systemLibrary("CLibyaml"),
-    module("YAMLTree", ["CLibyaml"], for: .none),
+    module("YAMLTree", ["CLibyaml"], for: .size),
     module("DeviceInterface", ["Primitives", "LinuxSystem", "LaunchProtocol", "YAMLTree"], for: .none),
     tests("DeviceInterface", ["Primitives", "LinuxSystem", "LaunchProtocol", "TestSupport"]),
     systemLibrary("CArchive"),
@@ -639,7 +639,8 @@ let shells: [Target] = [
         "Applications",
         [
             "Primitives", "LinuxSystem", "CToml", "YAMLTree", "ClusterModel", "ClusterState", "Access", "DockerSchema",
-            "AccessSchema", "Compose", "SwarmClient", "StackClient", "Operations", "GitDeploying", crypto,
+            "AccessSchema", "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "GitDeploying",
+            crypto,
         ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(
@@ -668,7 +669,8 @@ let shells: [Target] = [
         "DockerMigration",
         [
             "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "SourceSchema", "Archives", "Dockerfile",
-            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser, asyncHTTPClient,
+            "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser,
+            asyncHTTPClient,
             nioCore,
         ], for: .none),
     module(

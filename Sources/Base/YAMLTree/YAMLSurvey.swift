@@ -6,6 +6,7 @@ package struct YAMLBounds: Sendable {
         case levels
         case values
         case tagBytes
+        case sectionKeys
     }
 
     let levels: Int
@@ -13,6 +14,8 @@ package struct YAMLBounds: Sendable {
     /// A long scalar counts as one more value for each so many bytes.
     let bytesPerValue: Int
     let tagBytes: Int
+    /// The most keys of the map that has this name at the top of a document.
+    package var section: (name: String, keys: Int)?
 
     package init(levels: Int, values: Int, bytesPerValue: Int, tagBytes: Int) {
         self.levels = levels
@@ -35,6 +38,7 @@ struct YAMLSurvey {
     private struct Container {
         var anchor: String?
         var isMap: Bool
+        var isSection: Bool = false
         var children = 0
         var extent = Extent()
     }
@@ -45,6 +49,8 @@ struct YAMLSurvey {
     private var values = 0
     /// Each node has its own copy of the prefix that a `%TAG` directive gives its tag.
     private var tagBytes = 0
+    /// Whether the last event was the key of ``YAMLBounds/section``.
+    private var isAtSection: Bool = false
 
     init(_ bounds: YAMLBounds) { self.bounds = bounds }
 
@@ -53,17 +59,22 @@ struct YAMLSurvey {
         func name(_ anchor: UnsafeMutablePointer<UInt8>?) -> String? { anchor.map { String(cString: $0) } }
         func count(tag: UnsafeMutablePointer<UInt8>?) { tagBytes += name(tag)?.utf8.count ?? 0 }
         var levels = 0
+        let isSection: Bool = isAtSection
+        isAtSection = false
         switch event.type {
         case YAML_SEQUENCE_START_EVENT:
             count(tag: event.data.sequence_start.tag)
             open.append(Container(anchor: name(event.data.sequence_start.anchor), isMap: false))
         case YAML_MAPPING_START_EVENT:
             count(tag: event.data.mapping_start.tag)
-            open.append(Container(anchor: name(event.data.mapping_start.anchor), isMap: true))
+            open.append(Container(anchor: name(event.data.mapping_start.anchor), isMap: true, isSection: isSection))
         case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT:
             if let container = open.popLast() { finish(container.extent, anchor: container.anchor) }
         case YAML_SCALAR_EVENT:
             count(tag: event.data.scalar.tag)
+            if open.count == 1, open[0].children.isMultiple(of: 2), let section = bounds.section {
+                isAtSection = name(event.data.scalar.value) == section.name
+            }
             let weight = 1 + event.data.scalar.length / bounds.bytesPerValue
             finish(Extent(values: weight), anchor: name(event.data.scalar.anchor))
         case YAML_ALIAS_EVENT:
@@ -74,6 +85,9 @@ struct YAMLSurvey {
         }
         if open.count + levels > bounds.levels { return .levels }
         if tagBytes > bounds.tagBytes { return .tagBytes }
+        if let map = open.last, map.isSection, let keys = bounds.section?.keys, map.children > 2 * keys {
+            return .sectionKeys
+        }
         return values > bounds.values ? .values : nil
     }
 

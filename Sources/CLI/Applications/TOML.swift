@@ -1,3 +1,4 @@
+import ByteStreams
 import CToml
 import SwarmClient
 
@@ -11,26 +12,18 @@ indirect enum TOML: Sendable {
 
     /// toml++ recurses once for each part of a dotted key.
     private static let dotsPerLine = 1000
-    private static let unknownEscapes = 500
 
     /// An unknown escape such as `\$` stands for itself, as in Dokploy.
     init(_ text: String) throws {
-        var lines = text.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false).map(Array.init)
-        if let index = lines.firstIndex(where: { $0.count { $0 == "." } > Self.dotsPerLine }) {
-            throw CommandFailure("line \(index + 1) has more than \(Self.dotsPerLine) dots")
+        let source = TOMLSource(text)
+        if let line = source.firstLine(withMoreDotsThan: Self.dotsPerLine) {
+            throw CommandFailure("line \(line) has more than \(Self.dotsPerLine) dots")
         }
-        for _ in 0...Self.unknownEscapes {
-            let builder = Builder(String(String.UnicodeScalarView(lines.joined(separator: ["\n"]))))
-            guard let (reason, line, column) = builder.fault else {
-                self = builder.open[0].members[0].value
-                return
-            }
-            guard reason.contains("escape sequence"), lines.indices.contains(line - 1),
-                let place = lines[line - 1].prefix(max(column - 1, 0)).lastIndex(of: "\\")
-            else { throw CommandFailure("line \(line), column \(column): \(reason)") }
-            lines[line - 1].insert("\\", at: place)
+        let builder = Builder(source.withLiteralUnknownEscapes)
+        if let (reason, line, column) = builder.fault {
+            throw CommandFailure("line \(line), column \(column): \(reason)")
         }
-        throw CommandFailure("it has more than \(Self.unknownEscapes) unknown escape sequences")
+        self = builder.open[0].members[0].value
     }
 
     subscript(key: String) -> TOML? { members.first { $0.key == key }?.value }

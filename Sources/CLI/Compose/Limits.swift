@@ -10,6 +10,8 @@ enum ComposeLimits {
     static let fileBytes = 4 << 20
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
     static let files = 64
+    /// Services in one file, with the inactive ones: twice as many as one deployment takes.
+    static let services = 2_000
     /// Variables for which an editor offers a field.
     static let outlinedVariables = 1_000
     /// Length of a file's name in the name of its config.

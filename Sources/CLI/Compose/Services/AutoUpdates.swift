@@ -10,8 +10,9 @@ extension StackReader {
         if let field = root["services"]?.written(Self.autoUpdateKey), field.element.text != nil {
             warnMisplaced(field, "is ignored: it belongs at the file's top, or directly below a service")
         }
+        let fields: [String: Field] = Field.index(of: root["services"])
         for index in services.indices {
-            let service = root["services"]?[services[index].key]
+            let service = fields[services[index].key]
             let own = service?.written(Self.autoUpdateKey)
             let stated = services[index].spec.labels[ImageUpdates.label]
             var optsOut = Scalars.bool(own?.element.text ?? "") == false

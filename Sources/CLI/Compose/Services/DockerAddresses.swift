@@ -27,8 +27,9 @@ extension StackReader {
         let subnets = networks.values.compactMap(\.spec?.subnet)
         let isDeclared = IPv4Address(Self.dockerGateway).map { own in subnets.contains { $0.contains(own) } } == true
         var listed: [ListedRanges] = []
+        let fields: [String: Field] = Field.index(of: section)
         for service in services {
-            guard let field = section?[service.key] else { continue }
+            guard let field = fields[service.key] else { continue }
             for (key, name, text) in settings(of: service) where text.contains("172.") {
                 let path = "\(field.path).\(key)" + (name.map { "." + $0 } ?? "")
                 let place = (field[key]?[name ?? ""] ?? field[key] ?? field).keyPlace

@@ -61,8 +61,9 @@ extension ServiceReader {
 extension StackReader {
     /// Must be called after the settings for other proxies are translated, which may give a service its routes.
     mutating func checkTrafficRules(of services: [ServicePlan], in root: Field) throws(ComposeError) {
+        let fields: [String: Field] = Field.index(of: root["services"])
         for plan in services where !plan.spec.hasRoutes {
-            guard let service = root["services"]?[plan.key] else { continue }
+            guard let service = fields[plan.key] else { continue }
             let own = service.written("x-canary") ?? service.written("x-sleep")
             guard let field = own ?? service["x-autoscale"]?.written("requests") else { continue }
             try miss(

@@ -200,6 +200,11 @@ struct Field {
         return (try? field.element.isMap ? field.members() : field.items()) ?? []
     }
 
+    /// The members of a map by key, for a caller that looks up many. The subscript searches all keys each time.
+    static func index(of field: Field?) -> [String: Field] {
+        Dictionary(((try? field?.members()) ?? []).map { ($0.key, $0) }) { first, _ in first }
+    }
+
     /// The items of a list, or a scalar as the only item.
     func itemsOrSelf() throws(ComposeError) -> [Field] {
         if case .scalar = element.content { return [self] }

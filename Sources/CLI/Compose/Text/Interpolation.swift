@@ -21,6 +21,8 @@ struct Interpolation {
         var lacksVariable = false
 
         static let tooLong = Problem(message: "is too long with its variables replaced")
+        static let tooDeep = Problem(
+            message: "has more than \(ComposeLimits.nestedVariables) variables inside each other")
     }
 
     func apply(to text: String) throws(Problem) -> Outcome {
@@ -47,18 +49,21 @@ struct Interpolation {
 
         /// Consumes and returns the text before the variable's closing brace, and skips the brace; nil if there is
         /// none. Inner braces belong to the word if they are balanced, as in `${HOST:-{{.Node.Hostname}}}`.
-        mutating func word() -> Substring.UnicodeScalarView? {
+        mutating func word() throws(Problem) -> Substring.UnicodeScalarView? {
             let start = rest
-            if isBalanced, let word = word(countsBraces: true) { return word }
+            if isBalanced, let word = try word(countsBraces: true) { return word }
             (rest, isBalanced) = (start, false)
-            return word(countsBraces: false)
+            return try word(countsBraces: false)
         }
 
-        private mutating func word(countsBraces: Bool) -> Substring.UnicodeScalarView? {
+        private mutating func word(countsBraces: Bool) throws(Problem) -> Substring.UnicodeScalarView? {
             let start = rest
             var depth = 1
+            // The depths of the open variables. Expansion would scan the whole word once for each of them.
+            var variables: [Int] = []
             while let scalar = rest.first {
                 if scalar == "}" {
+                    if variables.last == depth { variables.removeLast() }
                     depth -= 1
                     if depth == 0 {
                         let word = start[..<rest.startIndex]
@@ -69,7 +74,11 @@ struct Interpolation {
                 rest.removeFirst()
                 if countsBraces, scalar == "{" { depth += 1 }
                 guard scalar == "$" else { continue }
-                if rest.first == "{" { depth += 1 }
+                if rest.first == "{" {
+                    depth += 1
+                    variables.append(depth)
+                    guard variables.count <= ComposeLimits.nestedVariables else { throw .tooDeep }
+                }
                 if rest.first == "$" || rest.first == "{" { rest.removeFirst() }
             }
             return nil
@@ -85,9 +94,7 @@ struct Interpolation {
     }
 
     private mutating func expand(_ source: Substring.UnicodeScalarView, depth: Int) throws(Problem) -> Outcome {
-        guard depth <= ComposeLimits.nestedVariables else {
-            throw Problem(message: "has more than \(ComposeLimits.nestedVariables) variables inside each other")
-        }
+        guard depth <= ComposeLimits.nestedVariables else { throw .tooDeep }
         var scanner = Scanner(rest: source)
         var outcome = Outcome()
         var word = Word()
@@ -187,7 +194,7 @@ struct Interpolation {
                 message: "has ${\(name)… with neither } nor one of :- - :? ? :+ + after the name; "
                     + "write $$ for a dollar sign")
         }
-        guard let word = scanner.word() else { throw Problem(message: "has a ${ without its }") }
+        guard let word = try scanner.word() else { throw Problem(message: "has a ${ without its }") }
         // The word is expanded only if it is used.
         let value = variables[name].flatMap { countsEmpty && $0.isEmpty ? nil : $0 }
         switch (sign, value) {

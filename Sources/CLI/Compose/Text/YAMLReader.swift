@@ -91,6 +91,10 @@ struct YAMLReader {
         case .limit(.levels): return ComposeError(Self.depthFault, at: place(mark))
         case .limit(.values): return ComposeError(ComposeBudget.valuesFault, at: place(mark))
         case .limit(.tagBytes): return ComposeError(ComposeBudget.bytesFault, at: place(mark))
+        case .limit(.sectionKeys):
+            let text =
+                "the file has more than the limit of \(ComposeLimits.services) services: split the stack into several"
+            return ComposeError(text, at: place(mark))
         }
     }
 }
@@ -249,9 +253,10 @@ extension YAMLParser {
     /// A parser with the limits of compose files.
     package convenience init(_ text: String) {
         // `<<: [*base]` is two levels for the parser, and one for the reader, which checks the exact limit.
-        let bounds: YAMLBounds = YAMLBounds(
+        var bounds: YAMLBounds = YAMLBounds(
             levels: 2 * ComposeLimits.nestingLevels, values: ComposeLimits.expandedValues,
             bytesPerValue: ComposeLimits.pathBytesPerValue, tagBytes: ComposeLimits.expandedBytes)
+        bounds.section = ("services", ComposeLimits.services)
         self.init(text, within: bounds)
     }
 }

@@ -50,6 +50,25 @@ import Testing
         }
     }
 
+    @Test func theFirstServiceTooManyEndsTheParsing() {
+        let error = fault(Self.services(ComposeLimits.services + 1, "") + "[ no YAML")
+        #expect(
+            error.hasSuffix(":2002:3: the file has more than the limit of 2000 services: split the stack into several"))
+        let keys = (0...ComposeLimits.services).map { "s\($0): a" }.joined(separator: ", ")
+        #expect(throws: Never.self) { try load(Self.services(1, "") + "x-a: {services: {\(keys)}}") }
+    }
+
+    @Test(arguments: [(16, false), (17, true), (100_000, true)])
+    func variablesInsideEachOtherAreLimited(levels: Int, isRefused: Bool) {
+        let text = String(repeating: "${A:-", count: levels) + "${B}" + String(repeating: "}", count: levels)
+        let interpolation = Interpolation(variables: ["B": "b"])
+        if isRefused {
+            #expect(throws: Interpolation.Problem.tooDeep) { try interpolation.apply(to: text) }
+        } else {
+            #expect((try? interpolation.apply(to: text))?.text == "b")
+        }
+    }
+
     @Test func portRangesCount() {
         #expect(fault(Self.services(3, "ports: [1-60000]")).hasSuffix(ComposeBudget.valuesFault))
     }
