@@ -89,7 +89,7 @@ SPELLINGS = {
     "Image": image, "Source": path, "Target": path, "SecretName": unversioned, "ConfigName": unversioned,
     "Constraints": lambda texts: [re.sub(r"\s*([!=]=)\s*", r"\1", text) for text in texts],
     # Drop swarmctl's own labels: the content hash of a config with a user-given name, and the mode in which a service's
-    # name resolves (docs/apps/networks.md), the group of services that share files (docs/apps/scaling.md), and the
+    # name resolves (docs/apps/networks.md), the group of services that share files (docs/data/volumes.md), and the
     # alias that comes from container_name.
     "Labels": lambda labels: {name: text for name, text in labels.items()
                               if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group",

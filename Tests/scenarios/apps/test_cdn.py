@@ -11,6 +11,7 @@ import subprocess
 import unittest
 
 from cdn_peers import CDN, RenewalFront, serving, trusting
+from guides import PUBLIC_IMAGES
 from harness import IMAGE, LabCase, eventually, run, slow, wait_for
 from harness.guides import follow, read_page
 
@@ -108,7 +109,8 @@ class CDNSettings(CDNCase):
         self.write("Dockerfile", f"FROM {IMAGE}\nRUN echo shop, version 1 >/www/index.html\nCMD httpd -f -h /www\n")
         self.swarmctl("build", "--push", "-t", "shop-web:1", ".")
         variables = {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
-        steps = read_page("docs/apps/cdn.md", [("www.cloudflare.com", "cdn.example.com")])
+        replacements = [("www.cloudflare.com", "cdn.example.com"), *PUBLIC_IMAGES]
+        steps = read_page("docs/apps/proxy.md", replacements, ["Behind Cloudflare or another CDN"])
         follow(steps, self.folder, os.environ | variables)
         self.swarmctl("stack", "maintenance", "on", "shop", "--allow", "127.0.0.2")
         self.assertRegex(self.visit("--interface", "127.0.0.2"), "200$")

@@ -14,7 +14,7 @@ from egress import (
     STRANGERS,
     GuardCase,
 )
-from guides import GuideCase
+from guides import PUBLIC_IMAGES, GuideCase
 
 from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, eventually, slow
 from harness.case import PREFIX
@@ -263,4 +263,5 @@ class EgressGuide(GuideCase):
         for port in (8000, 9000):
             self.spawn(["busybox", "httpd", "-f", "-p", f"{self.host_address}:{port}"])
             eventually(lambda port=port: self.execute("busybox", "wget", "-qO-", f"http://{self.host_address}:{port}"))
-        self.follow("docs/apps/egress.md", ("192.168.1.20", self.host_address), ("198.51.100.9", self.host_address))
+        addresses = [(shown, self.host_address) for shown in ("192.168.1.20", "198.51.100.9")]
+        self.follow("docs/apps/networks.md", *PUBLIC_IMAGES, *addresses, sections=("Limit who can connect",))

@@ -2,12 +2,11 @@
 
 import shutil
 import unittest
-from pathlib import Path
 
-from guides import GuideCase
-from postgres import POSTGRES, build_postgres, copy_programs
+from guides import PUBLIC_IMAGES, GuideCase
+from postgres import POSTGRES, build_postgres
 
-from harness import IMAGE, basic, slow
+from harness import basic, slow
 from harness.guides import Command, follow, read_page
 
 
@@ -19,10 +18,11 @@ class Guides(GuideCase):
         self.follow("README.md", ("nginx", "shop-web:1"))
 
     def test_deploy(self) -> None:
-        self.follow("docs/apps/deploy.md")
+        self.follow("docs/apps/deploy.md", *PUBLIC_IMAGES)
 
     def test_updates(self) -> None:
-        self.follow("docs/apps/updates.md")
+        rollbacks = ("Automatic rollbacks", "Roll back", "Undo a whole deployment when it fails")
+        self.follow("docs/apps/updates.md", sections=("Release a new version", *rollbacks))
 
     def test_folders(self) -> None:
         self.follow("docs/data/folders.md")
@@ -39,33 +39,24 @@ class LongGuides(GuideCase):
         self.follow("docs/apps/health-checks.md")
 
     def test_autoscaling(self) -> None:
-        self.follow("docs/apps/autoscaling.md")
+        self.follow("docs/apps/scaling.md", *PUBLIC_IMAGES, sections=("Autoscaling",))
 
     def test_ci(self) -> None:
         self.write("Dockerfile", "FROM shop-web:1\n")
         # The pipeline has to replace the image of an earlier run.
         self.swarmctl("tag", "shop-web:2", "shop/web")
         self.swarmctl("push", "--to-cluster", "shop/web")
-        self.follow("docs/apps/ci.md")
+        self.follow("docs/apps/git.md", sections=("Create a user for the pipeline", "Add a deployment script"))
 
-    @unittest.skipUnless(Path("/usr/bin/node").exists(), "needs Node.js: make client-deps")
-    def test_web_application(self) -> None:
-        root = copy_programs(self, ["/usr/bin/node"])
-        # Debian's Node.js loads these at its start.
-        for name in ("acorn", "acorn-walk", "cjs-module-lexer", "undici"):
-            if (folder := Path("/usr/share/nodejs", name)).exists():
-                shutil.copytree(folder, root / folder.relative_to("/"))
-        self.write("image/Dockerfile", f"FROM {IMAGE}\nCOPY root /\nENV PATH=/usr/bin:/bin\n")
-        self.swarmctl("build", "-t", "node:20", "image")
-        shutil.rmtree(root.parent)
+    def test_secrets(self) -> None:
         self.addCleanup(self.swarmctl, "stack", "env", "rm", "--all", "shop", must_succeed=False)
-        self.follow("docs/apps/web-application.md")
+        self.follow("docs/apps/secrets.md", *PUBLIC_IMAGES)
 
     def test_login(self) -> None:
         name = ("-subj", "/CN=shop.example.com", "-addext", "subjectAltName=DNS:shop.example.com")
         files = ("-keyout", "key.pem", "-out", "cert.pem")
         self.execute("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *name, *files)
-        self.follow("docs/apps/login.md")
+        self.follow("docs/apps/proxy.md", *PUBLIC_IMAGES, sections=("Basic auth",))
 
     @unittest.skipUnless(POSTGRES.exists() and shutil.which("restic"), "needs PostgreSQL and restic: make bench-deps")
     def test_database(self) -> None:

@@ -4,7 +4,7 @@ import shlex
 import shutil
 import unittest
 
-from guides import GuideCase
+from guides import PUBLIC_IMAGES, GuideCase
 from pushes import SSH
 
 from harness import slow
@@ -18,17 +18,19 @@ RUNNING_NODES = ("--filter", "desired-state=running", "--format", "{{.Node}}")
 class ServiceGuides(GuideCase):
     budget_seconds = 200
 
-    def test_deployments(self) -> None:
-        self.follow("docs/apps/deployments.md")
+    def test_canary(self) -> None:
+        self.follow("docs/apps/updates.md", sections=("Canary releases",))
 
     def test_placement(self) -> None:
-        self.follow("docs/apps/scaling.md")
+        self.follow("docs/apps/scaling.md", *PUBLIC_IMAGES, sections=("Choose nodes with constraints", "Rebalancing"))
 
     def test_networks(self) -> None:
-        self.follow("docs/apps/networks.md")
+        sections = ("# Networks", "Overlay networks", "The client's address")
+        self.follow("docs/apps/networks.md", *PUBLIC_IMAGES, sections=sections)
 
     def test_http(self) -> None:
-        self.follow("docs/apps/proxy.md")
+        sections = ("Routes", "Maintenance page", "Access log", "The client's address")
+        self.follow("docs/apps/proxy.md", *PUBLIC_IMAGES, sections=sections)
 
 
 @slow
@@ -94,6 +96,7 @@ class GitGuide(GuideCase):
         repository.git("config", "core.sshCommand", f"sh {self.write('.git/ssh', script)}")
         repository.git("config", "ssh.variant", "simple")
 
-        self.follow("docs/apps/git.md", ("https://git.example/shop.git", forge.url("shop.git")))
+        sections = ("Follow a branch", "Held commits", "Deploy with git push")
+        self.follow("docs/apps/git.md", ("https://git.example/shop.git", forge.url("shop.git")), sections=sections)
         environment = self.bed.get("/services/shop_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
         self.assertIn("MAIL_HOST=mail.example", environment)

@@ -1,6 +1,7 @@
 """What test_guides.py shares with other scenarios."""
 
 import os
+from collections.abc import Sequence
 
 from harness import IMAGE, LabCase
 from harness.guides import follow, read_page
@@ -32,6 +33,14 @@ reindex) echo "indexed 120 products" ;;
 *) echo "unknown command: $1" >&2 && exit 1 ;;
 esac
 """
+# The pages' public images and what they print, with the lab's in their place.
+PUBLIC_IMAGES = (
+    ("nginx:alpine", "shop-web:1"),
+    ("<h1>Welcome to nginx!</h1>", "shop, version 1"),
+    ("/docker-entrypoint.sh: Configuration complete; ready for start up", "listening on port 80"),
+    ("traefik/whoami", "shop-web:2"),
+    ("Hostname: 5f0c2a7d91be", "shop, version 2"),
+)
 
 
 class GuideCase(LabCase):
@@ -48,9 +57,10 @@ class GuideCase(LabCase):
             options = ("--push", "-t", f"shop-web:{version}", "--build-arg", f"VERSION={version}")
             cls.lab.on("n1", "build", *options, str(context))
 
-    def follow(self, page: str, *replacements: tuple[str, str]) -> None:
+    def follow(self, page: str, *replacements: tuple[str, str], sections: Sequence[str] = ()) -> None:
         self.addCleanup(self.swarmctl, "stack", "rm", "shop")
-        follow(read_page(page, [("192.0.2.11", self.bed.address("n1")), *replacements]), self.folder, self.variables())
+        steps = read_page(page, [("192.0.2.11", self.bed.address("n1")), *replacements], sections)
+        follow(steps, self.folder, self.variables())
 
     def variables(self) -> dict[str, str]:
         return os.environ | {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
