@@ -11,7 +11,7 @@ import Primitives
 
 /// Routes for what a stack's deployers may write. An extension of Docker's API.
 package enum StackPolicyRoute: SubjectRoute {
-    case read(String), change(String), clear(String), trial(String)
+    case read(String), change(String), clear(String), trial(String), entry(String)
 
     package init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.count, path.last) {
@@ -19,6 +19,7 @@ package enum StackPolicyRoute: SubjectRoute {
         case (.post, 3, "policy"): self = .change(path[1])
         case (.delete, 3, "policy"): self = .clear(path[1])
         case (.post, 3, "admission"): self = .trial(path[1])
+        case (.get, 3, "entry"): self = .entry(path[1])
         default: return nil
         }
     }
@@ -29,6 +30,7 @@ package enum StackPolicyRoute: SubjectRoute {
         case .change(let name): try await api.changePolicy(of: name, try await exchange.body(PolicyChange.self).value)
         case .clear(let name): try await api.clearPolicy(of: name)
         case .trial(let name): try await api.tryPolicy(of: name, try await exchange.body(PolicyTrial.self).value)
+        case .entry(let name): try Reply.json(try api.entry(of: name, in: try await api.managerTables()))
         }
     }
 }
@@ -91,6 +93,30 @@ extension ClusterAPI {
         view.Refusals = confinement.refusalsAsItRuns.map(PolicyFinding.init)
         view.LosesSocket = confinement.servicesLosingSocket
         return try Reply.json(view)
+    }
+
+    /// Judges the stack on a copy of the state in which it has the exceptions that it needs.
+    fileprivate func entry(of stack: String, in present: ClusterTables) throws -> StackEntry {
+        let lacks: [Allowance] = Confinement(of: stack, in: present).allowancesAsItRuns
+        let stored: StackRecord? = present.stack(named: stack)
+        var record: StackRecord = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: stack)
+        let policy: StackPolicy = try (stored?.policy ?? StackPolicy()).changed(adding: lacks, removing: [])
+        record.policy = policy
+        let change: Change = stored == nil ? .create(.stack(record)) : .update(.stack(record), bySpec: true)
+        var tables: ClusterTables = present
+        _ = tables.apply(Transaction([change], time: cluster.now()), at: tables.index + 1)
+        let confinement: Confinement = Confinement(of: stack, in: tables)
+        let closed: [Service] = tables.services(ofStack: stack).filter { service in
+            let tasks: [ClusterTask] = tables.tasks(of: service.id, desiring: .running)
+            return !service.spec.mode.isJob
+                && tasks.contains { !$0.status.state.isTerminal && !Confinement.mayEnter($0, in: tables) }
+        }
+        var entry: StackEntry = StackEntry()
+        entry.Lacks = lacks.byKind
+        entry.Refusals = confinement.refusalsAsItRuns.map(PolicyFinding.init)
+        entry.Closed = closed.map(\.spec.name).sorted()
+        entry.LosesSocket = confinement.servicesLosingSocket
+        return entry
     }
 
     /// Answers with all that a deployer's requests for these objects would be refused for.

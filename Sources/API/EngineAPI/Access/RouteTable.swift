@@ -165,7 +165,7 @@ extension StackPolicyRoute: ServedRoute {
         switch self {
         case .read(let name): .view(.stack(name))
         case .trial(let name): .deploy(.stack(name))
-        case .change, .clear: .admin
+        case .change, .clear, .entry: .admin
         }
     }
 }
@@ -314,6 +314,10 @@ extension OwnNodeRoute: ServedRoute {
         case .networkCheck, .accessLog: .admin
         }
     }
+}
+
+extension NodeObjectRoute: ServedRoute {
+    var access: RouteAccess { .admin }
 }
 
 extension MetricsRoute: ServedRoute {

@@ -4,6 +4,7 @@ import EngineCore
 import EnginePorts
 import MonitorAPI
 import NIOHTTP1
+import NodeAPI
 
 /// A request about one container, exec, node or build, which may have to be forwarded to another node.
 struct RemoteTarget: Sendable {
@@ -35,6 +36,7 @@ struct RemoteTarget: Sendable {
             subject = .builder(node)
         case "containers" where !["create", "json", "prune"].contains(name): subject = .container(name)
         case "exec": subject = .exec(name)
+        case "nodes" where NodeObjectRoute.covers(segments[(first + 2)...]): subject = .node(name)
         case "nodes" where OwnNodeRoute.Subject(path: segments[(first + 2)...]) != nil: subject = .node(name)
         default: return nil
         }
@@ -111,6 +113,7 @@ extension RequestTarget {
             default: path.count == 4 && path[2...] == ["attach", "ws"]
             }
         case "exec": path.count == 3
+        case "nodes" where NodeObjectRoute.covers(path.dropFirst(2)): true
         case "nodes": path.count > 2 && OwnNodeRoute.Subject(path: path[2...]) != nil
         default: builder != nil
         }

@@ -125,7 +125,8 @@ final class RequestFigures: Sendable {
         "attachable", "binds", "password", "reboot", "restart", "restore", "variables", "values",
         "resume", "revisions", "slots", "folders", "source", "sync", "sessions", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
-        "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit", "draft",
+        "entry", "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit",
+        "draft",
         "state", "outdated", "files", "read", "origins", "neighbors", "stops",
     ]
 }

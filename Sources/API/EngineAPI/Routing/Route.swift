@@ -39,7 +39,7 @@ enum Route: Sendable {
         ],
         "nodes": [
             ObjectRoute<ClusterModel.Node>.self, RemovalRoute<ClusterModel.Node>.self,
-            UpdateRoute<ClusterModel.Node>.self,
+            UpdateRoute<ClusterModel.Node>.self, NodeObjectRoute.self,
         ],
         "plugins": [SystemRoute.self],
         "receivers": [ReceiverRoute.self],

@@ -58,6 +58,12 @@ package struct AuditedCall: Hashable {
             self.init("build", on: query.all("t").joined(separator: ", "))
             imageNames = query.all("t")
         case (.delete, "volumes", 2, _): self.init("volume remove", on: name)
+        case (.delete, "nodes", 4, _) where ["volumes", "networks"].contains(path[2]):
+            self.init("\(path[2].dropLast()) remove", on: last)
+            detail = "on node \(path[1])"
+        case (.post, "nodes", 4, "create") where path[2] == "networks":
+            self.init("network create", on: "")
+            detail = "on node \(path[1])"
         case (.delete, "images", _, _): self.init("image remove", on: name)
         case (.post, "images", _, "tag"): self.init("image tag", on: query["repo"] ?? "")
         case (.post, "networks", 3, "connect"), (.post, "networks", 3, "disconnect"):

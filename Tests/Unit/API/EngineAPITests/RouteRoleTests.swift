@@ -102,6 +102,8 @@ import Testing
         "DELETE /nodes/n1", "GET /nodes/NODE/network/check", "GET /nodes/NODE/http/logs", "GET /registries",
         "POST /registries", "DELETE /registries/ghcr.io", "GET /system/df", "POST /system/stop", "POST /networks/prune",
         "POST /networks/shop_net/connect", "POST /networks/shop_net/disconnect", "POST /volumes/create",
+        "DELETE /nodes/NODE/volumes/shop_data", "POST /nodes/NODE/networks/create",
+        "DELETE /nodes/NODE/networks/office", "GET /stacks/shop/entry",
         "POST /volumes/prune", "DELETE /volumes/shop_data", "POST /containers/create", "POST /containers/prune",
         "DELETE /containers/BOX", "POST /containers/BOX/start", "POST /containers/BOX/pause",
         "POST /containers/BOX/unpause", "POST /containers/BOX/rename", "POST /containers/BOX/update",
