@@ -30,7 +30,7 @@ struct CatalogueOptions: ParsableArguments {
 
 struct AppSearch: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "search", abstract: "Find applications by their names, tags and descriptions",
+        commandName: "search", abstract: "Find applications by their names, categories, tags and descriptions",
         discussion: "EXAMPLE: swarmctl app search wiki")
 
     @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
@@ -40,7 +40,10 @@ struct AppSearch: AsyncParsableCommand {
 
     func run() async throws {
         let rows = try await source.open().entries(matching: words).map {
-            ["Name": $0.id ?? "", "Version": $0.version ?? "", "Description": $0.description ?? ""]
+            [
+                "Name": $0.id ?? "", "Version": $0.version ?? "", "Description": $0.description ?? "",
+                "Categories": ($0.categories ?? []).joined(separator: ", "),
+            ]
         }
         let columns = [("NAME", "Name"), ("VERSION", "Version"), ("DESCRIPTION", "Description")]
         try Listing(keyed: columns, rows: rows).print(output)
@@ -59,7 +62,8 @@ struct AppShow: AsyncParsableCommand {
 
     func run() async throws {
         let app = try Application(application, in: try await source.open(), Application.Choices())
-        (app.lines + app.warnings + Application.section("Access to the machine", app.hostAccess)).forEach(Console.row)
+        let access: [String] = Application.section("Access to the machine", app.hostAccess)
+        (app.lines + app.warnings + access + app.guidance).forEach(Console.row)
     }
 }
 

@@ -31,8 +31,12 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     @Option(help: "Name of the stack (default: the application's)") var name: String?
     @Option(help: ArgumentHelp("Set a variable of `app show`; repeatable", valueName: "name=value"))
     var set: [String] = []
-    @Flag(help: "Let the reverse proxy ask for a generated password, so that no stranger opens the site first")
-    var protect = false
+    @Flag(
+        inversion: .prefixedNo,
+        help:
+            "Let the reverse proxy ask for a generated password, so that no stranger opens the site first (default: a terminal asks)"
+    )
+    var protect: Bool?
     @Flag(help: "Agree to what the plan lists as access to the machine, which --yes does not")
     var allowHostAccess = false
     @Flag(name: .shortAndLong, help: "Do not ask") var yes = false
@@ -57,8 +61,24 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
     }
 
     package func run(_ engine: EngineClient) async throws {
-        let choices = Application.Choices(stack: name, host: httpHost, values: given, protects: protect)
-        let app = try Application(application, in: try await source.open(), choices)
+        let catalogue: Catalogue = try await source.open()
+        func translated(protects: Bool?) throws -> Application {
+            let choices = Application.Choices(stack: name, host: httpHost, values: given, protects: protects)
+            return try Application(application, in: catalogue, choices)
+        }
+        var chosen: Application = try translated(protects: protect)
+        if protect == nil, !yes, !dryRun, to == nil, httpHost != nil, !chosen.hosts.isEmpty, LocalTerminal.isInput,
+            try await !chosen.hasLeftData(engine), try Console.confirms(Self.loginOffer, byDefault: true)
+        {
+            chosen = try translated(protects: true)
+        }
+        try await install(chosen, engine)
+    }
+
+    private static let loginOffer: String =
+        "Many applications make their first visitor the administrator. Let the reverse proxy ask for a password? [Y/n] "
+
+    private func install(_ app: Application, _ engine: EngineClient) async throws {
         if httpHost != nil, !app.needsHost { Console.warning("--host has no effect: \(application) uses no host name") }
         if let to { return try write(app, to: to) }
         let resumes = try await app.hasLeftData(engine)
@@ -66,6 +86,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         let leftovers = stack.storedValues.keys.filter { app.variables[$0] == nil }
         if !resumes {
             try app.checkChoices()
+            try app.checkRequiredVariables()
             if stack.exportNotes != nil, !stack.storedValues.isEmpty {
                 Console.warning("the variables that an earlier attempt has stored for stack \(app.name) get new values")
             }
@@ -85,6 +106,12 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         let review = try await kept.review()
         if review.preview.isRefused {
             throw CommandFailure((["nothing was installed:"] + review.preview.obstacles).joined(separator: "\n"))
+        }
+        guard review.missingImages.isEmpty else {
+            throw CommandFailure(
+                "nothing was installed, because no registry offers \(review.missingImages.joined(separator: ", ")). The "
+                    + "template may be out of date: write it with --to FOLDER, and correct the image there. If another "
+                    + "node has its own copy, add --resolve-image never")
         }
         if dryRun {
             guard review.preview.losses.isEmpty else { throw review.preview.losses.failure }
@@ -120,6 +147,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             }
             throw error
         }
+        if !resumes { app.guidance.forEach(Console.row) }
         for address in plan.addresses { Console.row("Open \(address)") }
         if !stack.storedValues.isEmpty { Console.row("`swarmctl app logins \(app.name)` shows the generated logins") }
     }
@@ -129,8 +157,8 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
             "In many apps, the first person to open the site becomes its admin. "
             + "With --protect, the reverse proxy asks for a password"
         let isOpen = app.plan.services.contains { !$0.spec.ports.isEmpty }
-        if protect { return app.lines + (isOpen ? ["--protect does not cover the published ports"] : []) }
-        return app.lines + (app.hosts.isEmpty ? [] : [offer])
+        if app.isProtected { return app.lines + (isOpen ? ["--protect does not cover the published ports"] : []) }
+        return app.lines + (app.hosts.isEmpty || protect == false ? [] : [offer])
     }
 
     private func lines(resuming kept: KeptDeployment, as app: Application, hosts: Set<String>) throws -> [String] {
@@ -138,7 +166,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
         var other = given.filter { _, value in !texts.contains { $0.contains(value) } }.keys.map { "--set \($0)" }
         if httpHost != nil, !app.hosts.isSubset(of: hosts) { other.append("--host") }
         let routes = kept.deployment.plan.services.flatMap(\.spec.httpRoutes)
-        if protect, routes.contains(where: { $0.auth == nil }) { other.append("--protect") }
+        if protect == true, routes.contains(where: { $0.auth == nil }) { other.append("--protect") }
         let fact = "removed stack \(app.name) has left data, so its last files and passwords are deployed again"
         if other.isEmpty { return ["The " + fact] + kept.deployment.plan.lines }
         throw CommandFailure(
@@ -155,6 +183,7 @@ package struct AppInstall: ClusterCommand, WaitingCommand {
 
     private func write(_ app: Application, to folder: String) throws {
         try app.checkChoices()
+        try app.checkRequiredVariables()
         let values = app.values.merging(app.variables) { $1 }.merging(["COMPOSE_PROJECT_NAME": app.name]) { $1 }
         let project = Application.project(app.compose, app.files.merging([".env": Application.envFile(values)]) { $1 })
         // `stack deploy` trusts the project with the user's files and shell, so the plan has to be read as it reads it.

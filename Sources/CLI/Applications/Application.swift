@@ -27,19 +27,27 @@ package struct Application {
 
     package let name, compose: String
     /// By their paths from the compose file's folder. `.env` only names the ``variables``, and has the other values.
-    package private(set) var files: [String: String]
+    package let files: [String: String]
     /// The generated and given values, which are stored.
-    package private(set) var variables: [String: String] = [:]
+    package let variables: [String: String]
+    /// The variables without a value that the compose file demands.
+    package let required: [String]
     /// Whether a route or a value has the host name.
     package let needsHost: Bool
     package let id: String
     package let hosts: Set<String>
     package let plan: StackPlan
-    package private(set) var values: [String: String] = [:]
-    private let choices: Choices
+    package let values: [String: String]
+    /// The project's pages by their kind.
+    package let links: [String: String]
+    /// The lines that the template's author has written for its users.
+    package let instructions: [String]
+    let choices: Choices
     private let doorPassword = TemplateValues.random(24)
     private let title: [String]
     private let domains: [String: String]
+    /// The names of the passwords that the template spells out, and that cannot be replaced.
+    private let knownPasswords: [String]
 
     package init(_ id: String, in catalogue: Catalogue, _ choices: Choices) throws {
         guard catalogue.has(id) else {
@@ -47,66 +55,68 @@ package struct Application {
             let advice = near.map { "did you mean \($0)?" } ?? "`swarmctl app search` lists all"
             throw CommandFailure("there is no application \(id): \(advice)")
         }
-        (self.id, self.choices, name) = (id, choices, choices.stack ?? id.replacing(".", with: "-"))
+        let name: String = choices.stack ?? id.replacing(".", with: "-")
+        (self.id, self.choices, self.name) = (id, choices, name)
         let (host, entry) = (try HostName(option: choices.host ?? "your-host.example").description, catalogue.entry(id))
         let origin = TerminalText.line(Self.heading(of: id) + "\(catalogue.origin). \(catalogue.licence)")
         let label = String("\(entry.name ?? id) \(entry.version ?? "")".stripped)
         title = [label + (entry.description.map { ": " + $0 } ?? ""), String(origin.dropFirst(2))]
+        links = (entry.links ?? [:]).compactMapValues { $0 }
+        instructions = catalogue.instructions(of: id)
         let login =
             choices.protects == true ? "admin:" + DoorPassword.hash(doorPassword, salt: TemplateValues.random(16)) : nil
-        let (settings, named): (TemplateSettings, [ComposeOutline.Variable])
+        let given: [String: String] = choices.values ?? [:]
+        let (texts, replaced): (TemplateTexts, Set<String>)
         do {
-            let text = try catalogue.text("template.toml", of: id)
-            let original = try catalogue.text("docker-compose.yml", of: id)
-            // This reader also words the faults of YAML.
-            named = try ComposeOutline(ComposeFile(name: "docker-compose.yml", bytes: Array(original.utf8)), dotEnv: [])
-                .variables
-            let needed =
-                named.filter { $0.fallback == nil }.map(\.name) + (original.contains(/- ["']?~\//) ? ["HOME"] : [])
-            settings = try TemplateSettings(text, stack: name, host: host, given: choices.values ?? [:], needed: needed)
-            (hosts, domains) = (Set(settings.routes.map(\.host.description)), settings.domains)
-            // Dokploy serves plain HTTP by default, but the front door redirects a public name and a login to HTTPS.
-            let hasLogin = choices.protects == true
-            var secure = Set(settings.routes.map(\.host).filter { hasLogin || !$0.isPrivate }.map(\.description))
-            secure.formUnion(
-                settings.environment.filter { secure.contains($1) }.keys.flatMap { ["${\($0)}", "$" + $0] })
-            var addresses = Dictionary(uniqueKeysWithValues: secure.map { ($0, "https://" + $0) })
-            // Visitors reach a route's port only through the front door.
-            for route in settings.routes where route.path.isEmpty {
-                let name = route.host.description
-                addresses["\(name):\(route.port)"] = addresses[name] ?? "http://" + name
+            (texts, replaced) = try Self.withOwnPasswords(given) { values in
+                try TemplateTexts(
+                    id, in: catalogue, stack: name, host: host, given: values, heading: origin, login: login)
             }
-            func adapted(_ text: String) -> String {
-                text.replacing(/http:\/\/([\w.:${}-]++)/) { addresses[String($0.1)] ?? String($0.0) }
-            }
-            let written = adapted(original).replacing(
-                "../files", with: "./files")
-            compose = origin + "\n" + (try Translation.text(of: written, settings, login: login))
-            files = try settings.files.mapValues { try settings.values.resolved(adapted($0)) }
-            // Most variables of that prefix would choose the files or the stack.
-            for (key, text) in settings.environment where !key.hasPrefix("COMPOSE_") || key == "COMPOSE_PROFILES" {
-                let value = try settings.values.resolved(adapted(text).replacing(/^\.\.\/files/, with: "./files"))
-                if settings.values.tokens(in: text).isEmpty { values[key] = value } else { variables[key] = value }
-            }
-            for token in settings.files.values.flatMap(settings.values.tokens(in:)).map({ settings.values.tokens[$0] })
-            where !variables.values.contains(where: { $0.contains(token.text) }) {
-                var key = token.name.uppercased()
-                while variables[key] ?? values[key] != nil { key += "_" }
-                if token.jwtKey == nil { variables[key] = token.text }
-            }
-            files[".env"] = variables.keys.sorted().map { $0 + "\n" }.joined() + Self.envFile(values)
-            let first = try Self.project(compose, files).load(stack: name, stored: StoredVariables(variables)).plan
-            for path in first.missingFiles { files[path] = "" }
-            plan = try Self.project(compose, files).load(stack: name, stored: StoredVariables(variables)).plan
+            plan = try texts.plan()
             if let service = plan.services.first(where: { $0.build != nil }) {
                 throw CommandFailure("the service \(service.key) has to be built")
             }
         } catch { throw CommandFailure("the template \(id) cannot be used: \(CommandFailure.text(of: error))") }
+        compose = texts.compose
+        files = texts.allFiles
+        variables = texts.variables
+        values = texts.values
+        required = texts.required
+        hosts = Set(texts.settings.routes.map(\.host.description))
+        domains = texts.settings.domains
+        knownPasswords = Set(KnownPassword.all(in: plan, besides: texts.stored).flatMap(\.names)).sorted()
         needsHost = ([compose] + files.values + variables.values).contains { $0.contains(host) }
-        if let unknown = choices.values?.keys.filter({ !settings.names.contains($0) && !named.map(\.name).contains($0) }
-        ).min() {
-            throw CommandFailure("\(id) has no variable \(unknown): `swarmctl app show \(id)` lists them")
+        let known: Set<String> = texts.settings.names.union(texts.named.map(\.name)).union(replaced)
+        guard let unknown = given.keys.filter({ !known.contains($0) }).min() else { return }
+        if knownPasswords.contains(unknown) {
+            throw CommandFailure(
+                "\(id) also uses the value of \(unknown) in a command or a file: write the project with --to FOLDER, and "
+                    + "change it in all places")
         }
+        throw CommandFailure("\(id) has no variable \(unknown): `swarmctl app show \(id)` lists them")
+    }
+
+    /// Translates the template, and replaces the passwords that it spells out.
+    ///
+    /// - Returns: also the names of those passwords.
+    private static func withOwnPasswords(
+        _ given: [String: String], _ translate: ([String: String]) throws -> TemplateTexts
+    ) throws -> (TemplateTexts, Set<String>) {
+        func replacing(in original: TemplateTexts) throws -> (TemplateTexts, Set<String>) {
+            var texts: TemplateTexts = original
+            var names: Set<String> = []
+            for password in KnownPassword.all(in: try original.plan(), besides: original.stored) {
+                guard let next = password.replaced(in: texts, given: given) else { continue }
+                texts = next
+                names.formUnion(password.names)
+            }
+            return (texts, names)
+        }
+        // A given password would hide the known one, and so the other places that have it.
+        let (texts, names) = try replacing(in: try translate(given.filter { !KnownPassword.isName($0.key) }))
+        let others: [String: String] = given.filter { !names.contains($0.key) }
+        return others.keys.contains(where: KnownPassword.isName)
+            ? try replacing(in: try translate(others)) : (texts, names)
     }
 
     private static func heading(of id: String) -> String { "# The template \(id) of " }
@@ -143,7 +153,20 @@ package struct Application {
         if hosts.isEmpty, choices.protects == true { throw CommandFailure("\(id) has no address to protect") }
     }
 
+    package func checkRequiredVariables() throws {
+        if required.isEmpty { return }
+        throw CommandFailure("\(id) needs a value: add " + required.map { "--set \($0)=VALUE" }.joined(separator: " "))
+    }
+
     package var hostAccess: [String] { HostAccess.of(plan, hosts: hosts) }
+
+    /// The settings that a deployer would be refused, and that the plan shows or asks for.
+    package var shownSettings: [String] {
+        let (access, harmless) = HostAccess.judge(plan, hosts: hosts)
+        return access + harmless
+    }
+
+    package var isProtected: Bool { choices.protects == true }
 
     package var doorLogin: [String] {
         let text =
@@ -154,13 +177,15 @@ package struct Application {
     /// The plan for people, without the access to the machine.
     package var lines: [String] {
         let settings = variables.keys.map { "\($0) (stored)" } + values.merging(domains) { $1 }.map { "\($0)=\($1)" }
-        let spelledOut = plan.services.flatMap(\.spec.task.container.environment).compactMap { line in
-            line.wholeMatch(of: /(?i)(\w*(?:PASSWORD|PASS|PASSWD|PWD|SECRET))=(?!(?:true|false|yes|no|0|1)$).+/)
-                .flatMap { variables.values.contains { line.contains($0) } ? nil : String($0.1) }
-        }
         return title + plan.lines + Self.section("Variables", settings.sorted())
-            + Self.section(
-                "Passwords that the template spells out, so that everybody knows them", Set(spelledOut).sorted())
+            + Self.section("Variables that need your value", required)
+            + Self.section("Passwords that the template spells out, so that everybody knows them", knownPasswords)
+    }
+
+    /// The project's pages, and the instructions of the template's author.
+    package var guidance: [String] {
+        Self.section("Links", links.map { "\($0): \($1)" }.sorted())
+            + Self.section("Instructions of the template, written for Dokploy", instructions)
     }
 
     /// A deployment prints these itself.
@@ -183,8 +208,8 @@ package struct Application {
         let mounts = (plan.services + (isSame ? try await stack.plan(engine).plan.services : [])).flatMap(
             \.spec.task.container.mounts)
         let own = mounts.compactMap(\.folderName).filter { $0.hasPrefix(name + "_") }
-        let volumes = try await engine.clusterVolumes(.stored).Volumes.map(\.Name)
-            .filter { own.contains($0) || $0.hasPrefix(name + VolumeName.folderInfix) }
+        let volumes = try await engine.clusterVolumes(.stored).Volumes
+            .filter { own.contains($0.Name) || $0.Name.hasPrefix(name + VolumeName.folderInfix) }.map(\.reference)
         if isSame { return !volumes.isEmpty || !hostAccess.isEmpty }
         // An installation that is killed before its first service leaves its variables, on which no data depends.
         let hasForeignValues = !stack.storedValues.isEmpty && Set(stack.storedValues.keys) != Set(variables.keys)
@@ -198,18 +223,6 @@ package struct Application {
 }
 
 extension StackPlan {
-    /// Docker creates any missing source. Here only a folder that a service writes to becomes a volume.
-    fileprivate var missingFiles: [String] {
-        let binds = services.flatMap { service in
-            service.relativeBinds.flatMap { bind in
-                service.spec.task.container.mounts.filter { $0.target == bind.target }.map { (bind.writtenPath, $0) }
-            }
-        }
-        let volumes = binds.filter { !$1.readOnly && !$1.namesFile }.map { $0.0 + "/" }
-        return binds.filter { path, _ in path.hasPrefix("./") && !volumes.contains { (path + "/").hasPrefix($0) } }
-            .map { String($0.dropFirst(2)) + ($1.namesFile ? "" : "/.keep") }
-    }
-
     package var addresses: [String] {
         services.flatMap(\.spec.httpRoutes).flatMap { route in
             route.hosts.map { "\($0.isPrivate && !route.hasLogin ? "http" : "https")://\($0)\(route.path)" }

@@ -15,10 +15,14 @@ package struct Catalogue: Sendable {
     package struct Entry: Codable, Sendable {
         package var id, name, version, description: String?
         var tags: [String]?
+        /// The project's pages by their kind, such as `website`, `docs` and `github`. Only web addresses are kept.
+        var links: [String: String?]?
+        /// They follow from the tags.
+        package var categories: [String]?
     }
 
     /// Each release pins a commit, so that a later change of the repository reaches nobody unseen.
-    static let usual = "https://github.com/Dokploy/templates#285e667c68668c7774cb0dc9d11216563210f254"
+    static let usual = "https://github.com/Dokploy/templates#660342267aeb120ee9bb819b609ac0f511fb27df"
 
     /// The address or folder, without credentials.
     package let origin: String
@@ -90,7 +94,9 @@ package struct Catalogue: Sendable {
             let text = texts.compactMap { $0 }.joined(separator: " ").lowercased()
             return words.allSatisfy { text.contains($0.lowercased()) }
         }
-        let found = names.map(entry).filter { matches([$0.id, $0.name, $0.description] + ($0.tags ?? [])) }
+        let found = names.map(entry).filter {
+            matches([$0.id, $0.name, $0.description] + ($0.tags ?? []) + ($0.categories ?? []))
+        }
         return found.filter { matches([$0.id, $0.name]) } + found.filter { !matches([$0.id, $0.name]) }
     }
 
@@ -113,7 +119,15 @@ package struct Catalogue: Sendable {
             entry.description = "(no description: \(CommandFailure.text(of: error)))"
         }
         entry.id = id
+        entry.categories = AppCategory.names(for: entry.tags ?? [])
+        entry.links = entry.links?.filter { $0.value?.wholeMatch(of: /https?:\/\/[!-~]+/) != nil }
         return entry
+    }
+
+    /// The lines of the template's `instructions.md`; empty if it has none that can be read.
+    func instructions(of id: String) -> [String] {
+        let text: Substring = ((try? text("instructions.md", of: id)) ?? "").stripped
+        return text.isEmpty ? [] : text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
     /// The title and the copyright line of the file LICENSE.

@@ -19,6 +19,13 @@ package enum HostAccess {
 
     /// Judges the plan as in an empty cluster, and adds the findings of a real one.
     package static func of(_ plan: StackPlan, hosts: Set<String>, _ findings: [PolicyFinding] = []) -> [String] {
+        judge(plan, hosts: hosts, findings).access
+    }
+
+    /// - Returns: also the refusals that give no access.
+    static func judge(_ plan: StackPlan, hosts: Set<String>, _ findings: [PolicyFinding] = [])
+        -> (access: [String], harmless: [String])
+    {
         let rules = Confinement(of: plan.name, in: ClusterTables())
         var (refusals, lines, own) = ([PolicyRefusal](), [String](), [PredefinedNetwork.loopback.rawValue])
         for case .created(let network) in plan.networks {
@@ -56,6 +63,6 @@ package enum HostAccess {
         where lift?.kind != .port && !registries.contains(reason) && lift.map(harmless.contains) != true {
             lines.append("\(subject): \(reason)")
         }
-        return Set(lines).sorted()
+        return (Set(lines).sorted(), Set(all.map { "\($0.0): \($0.1)" }).subtracting(lines).sorted())
     }
 }

@@ -17,8 +17,14 @@ struct DashboardApps: Hashable, Decodable {
         var name: String
         var lines, hostAccess: [String]
         var needsHost: Bool
+        var links: [String: String]
+        var instructions: [String]
         var compose: String?
         var files, variables: [String: String]?
+        /// See ``StackDraft/agreed``.
+        var agreed: [String]?
+        /// The stored variables of a removed installation that get new values.
+        var replaced: [String: String]?
     }
 
     /// Nil asks for the list.
@@ -46,14 +52,26 @@ struct DashboardApps: Hashable, Decodable {
         }
         let app = try Application(id, in: all, choices)
         var offer = Offer(
-            name: app.name, lines: app.lines + app.warnings, hostAccess: app.hostAccess, needsHost: app.needsHost)
+            name: app.name, lines: app.lines + app.warnings, hostAccess: app.hostAccess, needsHost: app.needsHost,
+            links: app.links, instructions: app.instructions)
         guard let accepted else { return try .json(offer) }
         try app.checkChoices()
         if let open = offer.hostAccess.first(where: { !accepted.contains($0) }) {
             throw CommandFailure("you have not agreed to this access to the machine: \(open)")
         }
-        // Without texts, the page opens the last files of the removed stack.
-        if try await app.hasLeftData(seat.engine) { return try .json(offer) }
+        offer.agreed = app.shownSettings
+        if try await app.hasLeftData(seat.engine) {
+            // Without texts, the page opens the last files of the removed stack.
+            guard let moved = try await Reinstallation(of: app, seat.engine) else { return try .json(offer) }
+            offer.compose = moved.compose
+            offer.files = moved.files
+            offer.replaced = moved.variables
+            offer.lines = [
+                "The removed stack \(app.name) has left data, so these are its last files, with its passwords and its "
+                    + "choice of a login. Your host name has replaced \(moved.formerHost) in them."
+            ]
+            return try .json(offer)
+        }
         (offer.compose, offer.files, offer.variables, offer.lines) = (
             app.compose, app.files, app.variables, app.doorLogin
         )

@@ -25,6 +25,8 @@ package struct StackDraft: Codable, Hashable {
     var variables: [String: String]?
     /// The ID of the application, if the texts come from a catalogue.
     var template: String?
+    /// The settings of that template that its plan has shown, which are not asked for again.
+    var agreed: [String]?
     /// The ``StackText/version`` that the edit began with, and those that it has deployed. Without any, ``compose`` is
     /// the only compose file.
     var versions: [String]?
@@ -218,7 +220,7 @@ extension EngineClient {
         let output = CommandOutput { piece in text.withLock { $0 += piece } }
         let kept = try await draft.deployment(self, output: output)
         let known = draft.template != nil ? nil : draft.versions
-        let review = try await kept.review(known: known, isTemplate: draft.template != nil)
+        let review = try await kept.review(known: known, isTemplate: draft.template != nil, agreed: draft.agreed ?? [])
         if known?.contains(kept.stack.version) == false { kept.stack.textDifference.forEach(output.line) }
         review.lines.forEach(output.line)
         let command =

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pty
 import re
 import shutil
 import threading
@@ -14,6 +15,7 @@ from peers.databases.cell import Cell
 from total_loss import LossCase
 
 from harness import IMAGE, ROOT, LabCase, Result, eventually, slow
+from harness.distribution import RegistryServer
 from harness.forge import Repository
 
 SHARED = ROOT.parent / "shared/catalogue"
@@ -58,7 +60,7 @@ content = "key=${key} $HOME"
 """
 
 
-def template(name: str, compose: str = SITE, settings: str = SETTINGS, /, **meta: str) -> dict[str, str]:
+def template(name: str, compose: str = SITE, settings: str = SETTINGS, /, **meta: object) -> dict[str, str]:
     texts = {"docker-compose.yml": compose, "template.toml": settings, "meta.json": json.dumps(meta)}
     return {f"blueprints/{name}/{file}": text for file, text in texts.items()}
 
@@ -94,7 +96,8 @@ class Applications(CatalogueCase):
         self.fails_with("needs a host name", self.install, self.name)
         self.fails_with("add --yes", self.app, "install", self.name, "--resolve-image=never", *host)
         plan = self.install(self.name, *host, "--dry-run").output
-        self.assertRegex(plan, "(?s)spells out.*ADMIN_PASSWORD.*first person.*--protect.*read-only.*key.conf")
+        self.assertRegex(plan, r"(?s)ADMIN_PASSWORD \(stored\).*first person.*--protect")
+        self.assertNotIn("changeme", plan)
         self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "")
 
         output = self.install(self.name, *host, "--set", "TITLE=a $b #c", TITLE="mine", KEY="mine").output
@@ -109,7 +112,9 @@ class Applications(CatalogueCase):
         spec = self.bed.get(f"/services/{self.name}_web")["Spec"]
         container = spec["TaskTemplate"]["ContainerSpec"]
         self.assertEqual([secret["File"]["Name"] for secret in container["Secrets"]], ["/etc/key.conf"])
-        self.assertEqual([mount["Type"] for mount in container["Mounts"]], ["tmpfs", "volume"])
+        mounts = {mount["Target"]: mount["Type"] for mount in container["Mounts"]}
+        volumes = dict.fromkeys(("/etc/extra.yaml", "/etc/key.conf", "/uploads"), "volume")
+        self.assertEqual(mounts, {"/certs": "tmpfs"} | volumes)
         self.assertFalse(spec["EndpointSpec"].get("Ports"))
         files = self.swarmctl("stack", "files", self.name).text
         self.assertRegex(files, r"(?s)# The template .*MIT License, Copyright \(c\) Ann.*# The web server stays")
@@ -123,6 +128,35 @@ class Applications(CatalogueCase):
         self.swarmctl("stack", "rm", self.name)
         self.swarmctl("stack", "env", "rm", "--all", self.name)
         self.fails_with("has left data", self.install, self.name, *host)
+
+    def test_application_changes_its_file_until_the_user_edits_it(self) -> None:
+        compose = SITE.replace("    stop_signal", "    user: '1000'\n    stop_signal")
+        self.offer(template(self.name, compose, SETTINGS.replace("key=${key} $HOME", "first")))
+        self.install(self.name, "--host", f"{self.name}.test")
+        self.inside("chmod 600 /etc/key.conf && echo ' changed' >>/etc/key.conf")
+        self.swarmctl("stack", "restart", self.name)
+        self.assertEqual(self.inside("cat /etc/key.conf"), "first changed")
+        edit = ("stack", "edit", "--yes", self.name, "files/key.conf")
+        self.swarmctl(*edit, EDITOR="sed -i s/first/second/")
+        self.assertEqual(self.inside("cat /etc/key.conf"), "second")
+
+    def test_terminal_presets_the_login_and_shows_the_instructions(self) -> None:
+        self.offer(template(self.name) | {f"blueprints/{self.name}/instructions.md": "Log in as root.\n"})
+        mine, theirs = pty.openpty()
+        self.addCleanup(os.close, mine)
+        self.addCleanup(os.close, theirs)
+        os.write(mine, b"\ny\n")
+        words = ("install", self.name, "--catalogue", self.folder / "catalogue", "--resolve-image=never")
+        command = self.command("swarmctl", "app", *words, "--host", f"{self.name}.test")
+        output, errors = self.spawn(command, stdin=theirs, text=True).communicate()
+        self.assertRegex(output, "(?s)the user admin and the password.*Log in as root.*Open https://", errors)
+
+    def test_missing_image_stops_before_anything_is_created(self) -> None:
+        image = f"{RegistryServer(type(self)).host}/gone:1"
+        self.offer(template(self.name, SITE.replace(IMAGE, image)))
+        self.fails_with(f"no registry offers {image}", self.app, "install", self.name, "-y", "--host", "gone.test")
+        self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "")
+        self.assertNotIn(f"{self.name}_", self.swarmctl("network", "ls").text)
 
     def test_installation_is_resumed_after_an_edit_of_its_first_comment(self) -> None:
         self.offer(template(self.name))
@@ -223,7 +257,9 @@ class Gallery(CatalogueCase):
         self.swarmctl("tag", IMAGE, image)
         compose = SITE.replace(IMAGE, image) + "      - /var/run/docker.sock:/var/run/docker.sock\n"
         self.offer(template("watcher", compose, name="Watcher", description="It watches <b id=markup>"))
-        self.offer(template("wiki", name="Wiki", description="Pages that everybody edits"))
+        self.offer({"blueprints/watcher/instructions.md": "# First steps\nLog in as <i>root</i>.\n"})
+        links = {"website": "https://wiki.example", "docs": "javascript:alert(1)"}
+        self.offer(template("wiki", name="Wiki", description="Pages that everybody edits", tags=["wiki"], links=links))
         on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
         dashboard = ["env", f"SWARM_CATALOGUE={self.folder}/catalogue", self.lab.swarmctl, "dashboard"]
         link = self.spawn(on_node + dashboard, text=True).stdout.readline().strip()
@@ -231,7 +267,7 @@ class Gallery(CatalogueCase):
         script = f"const given = {json.dumps({'host': host, 'pictures': str(PICTURES)})};\n"
         script += "".join((SCRIPTS / name).read_text() for name in ("user.js", "apps.js"))
         self.on("n1", ROOT / "Tests/harness/browser.py", self.folder / "browser", link, 1360, input=script)
-        self.becomes(lambda: self.answer(host), (200, f"site of {host}"))
+        self.becomes(lambda: self.answer(f"new.{host}"), (200, f"site of new.{host}"))
         inside = self.swarmctl("exec", "watcher_web.1", "sh", "-c", "echo $KEY $TITLE").text
         self.assertEqual(inside, self.logins("watcher")["KEY"] + " plain")
 

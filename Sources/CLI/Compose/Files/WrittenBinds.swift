@@ -2,7 +2,8 @@ import ClusterModel
 import Primitives
 
 /// Turns the relative binds of files that were written in a browser into configs, because no machine has those files.
-/// A file that is declared as a secret is mounted as that.
+/// A file that is declared as a secret is mounted as that. A template's file without `:ro` is instead copied into a
+/// volume, because its application expects to change it.
 struct WrittenBinds {
     private let project: KeptProject
     /// The relative paths that a service binds writable.
@@ -12,6 +13,8 @@ struct WrittenBinds {
     private var takenKeys: Set<String>
     /// The keys of the declared secrets, by their files.
     private var secrets: [String: String] = [:]
+    /// The keys of the volumes in which services keep their single writable files.
+    private var fileVolumes: Set<String> = []
 
     static func mount(in root: inout Element, from project: KeptProject, _ diagnostics: inout Diagnostics)
         throws(ComposeError)
@@ -22,8 +25,15 @@ struct WrittenBinds {
         for secret in Field.children(of: top["secrets"]) {
             binds.secrets[secret["file"]?.element.text ?? ""] = secret.key
         }
-        try root.change(["services", "*"]) { service throws(ComposeError) in
-            try binds.mount(in: &service, &diagnostics)
+        for key in Field.children(of: top["services"]).map(\.key) {
+            try root.change(["services", key]) { service throws(ComposeError) in
+                try binds.mount(in: &service, named: key, &diagnostics)
+            }
+        }
+        if !binds.fileVolumes.isEmpty {
+            var volumes: Element = top.written("volumes")?.element ?? .emptyMap
+            for key in binds.fileVolumes.sorted() { volumes = volumes.without(key).appending(key, .emptyMap) }
+            root = root.without("volumes").appending("volumes", volumes)
         }
         if binds.keys.isEmpty { return }
         var configs = top.written("configs")?.element ?? .emptyMap
@@ -34,8 +44,11 @@ struct WrittenBinds {
         root = root.without("configs").appending("configs", configs)
     }
 
-    private mutating func mount(in service: inout Element, _ diagnostics: inout Diagnostics) throws(ComposeError) {
+    private mutating func mount(in service: inout Element, named name: String, _ diagnostics: inout Diagnostics)
+        throws(ComposeError)
+    {
         let own = Field(root: service)
+        var copied: [String] = []
         var (volumes, uses) = ([Element](), [String: [Element]]())
         for item in Field.children(of: own["volumes"]) {
             let bind = WrittenBind(item)
@@ -45,6 +58,7 @@ struct WrittenBinds {
                 volumes.append(item.element)
                 continue
             }
+            let isCopied: Bool = !bind.isReadOnly && project.notes.template != nil
             for path in paths {
                 let rest = path.pathNames.dropFirst(bind.path.pathNames.count)
                 let isScript = project.files[path]?.starts(with: "#!".utf8) == true
@@ -52,8 +66,11 @@ struct WrittenBinds {
                 let use = Element.emptyMap.appending("source", .value(secrets[path] ?? key(of: path)))
                     .appending("target", .value(target)).appending("mode", isScript ? .value("0555") : nil)
                 uses[secrets[path] == nil ? "configs" : "secrets", default: []].append(use.placed(at: item.place))
+                if isCopied { copied.append(target) }
             }
-            if !bind.isReadOnly {
+            if isCopied, paths == [bind.path] {
+                volumes.append(fileMount(of: bind, inService: name).placed(at: item.place))
+            } else if !bind.isReadOnly, !isCopied {
                 let names = paths.map(project.name).joined(separator: ", ")
                 diagnostics.warn(
                     "bound writable, but kept files are mounted read-only: \(names)", at: item.place, cause: .hint)
@@ -72,6 +89,25 @@ struct WrittenBinds {
             let written = try own[section]?.items().map(\.element) ?? []
             service = service.without(section).appending(section, .list(written + added))
         }
+        guard !copied.isEmpty else { return }
+        let label: String = OwnLabel.copiedFiles.name
+        let targets: String = copied.sorted().joined(separator: ":")
+        let labels: Element = own.written("labels")?.element ?? .emptyMap
+        let extended: Element? =
+            labels.isMap
+            ? labels.without(label).appending(label, .value(targets))
+            : .list(Field.children(of: own["labels"]).map(\.element) + [.value("\(label)=\(targets)")])
+        service = service.without("labels").appending("labels", extended)
+    }
+
+    /// The mount of one file of the service's own volume, which has the file at its path in the project.
+    private mutating func fileMount(of bind: WrittenBind, inService service: String) -> Element {
+        let key: String = "files.\(service)"
+        fileVolumes.insert(key)
+        let path: String = project.name(of: bind.path).pathNames.filter { $0 != ".." }.joined(separator: "/")
+        let options: Element = Element.emptyMap.appending("nocopy", .value(true)).appending("subpath", .value(path))
+        return Element.emptyMap.appending("type", .value("volume")).appending("source", .value(key))
+            .appending("target", .value(bind.target)).appending("volume", options)
     }
 
     /// The file's name as far as a config's name can hold it.

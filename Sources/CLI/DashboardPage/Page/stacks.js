@@ -54,8 +54,9 @@ export function deployView(closed, edited = "") {
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name), files),
     box("", variables, domain, overwritten, notes,
       box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, output, questions, line));
-  const typed = () => ({name: name.value, ...files.changes(), variables: variables.values(), prune: prune.checked, versions,
-    template: offered.template, isRepeated: ownNames.has(name.value)});
+  const typed = () => ({name: name.value, ...files.changes(), prune: prune.checked, versions,
+    variables: {...name.value === offered.name && offered.replaced, ...variables.values()},
+    template: offered.template, agreed: offered.agreed, isRepeated: ownNames.has(name.value)});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
   function offer(draft) {

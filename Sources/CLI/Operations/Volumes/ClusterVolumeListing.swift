@@ -9,7 +9,7 @@ package enum ClusterVolumeListing {
         let transfers = Dictionary(list.Transfers.map { ($0.ID, $0) }) { first, _ in first }
         return list.sortedVolumes.map { volume in
             [
-                "Node": volume.Node, "Name": volume.Name, "Reference": "\(volume.Node)/\(volume.Name)",
+                "Node": volume.Node, "Name": volume.Name, "Reference": volume.reference,
                 "Size": volume.Size.map(Humanize.size) ?? "", "UsedBy": users(of: volume),
                 "LastBackup": volume.Backup.map { text(of: $0, now: now) } ?? "",
                 "Copy": volume.TransferID.flatMap { transfers[$0] }.map { text(of: $0, now: now) }
@@ -54,13 +54,21 @@ package enum ClusterVolumeListing {
         }
     }
 
-    /// A hint for the plain list; nil unless this is a manager and other nodes have volumes.
-    package static func hint(_ engine: EngineClient) async -> String? {
+    /// The volumes of the other nodes; empty unless this is a manager with a leader.
+    ///
+    /// - Parameter name: nil for all.
+    package static func onOtherNodes(_ engine: EngineClient, named name: String? = nil) async -> [Docker.ClusterVolume]
+    {
         // `info` answers without a leader too, and the plain list must not wait for one.
         guard let swarm = try? await engine.get(["info"], as: Docker.Info.self).Swarm, swarm.ControlAvailable,
             swarm.Error.isEmpty, let list = try? await engine.clusterVolumes(.stored)
-        else { return nil }
-        let count = list.Volumes.count { $0.NodeID != swarm.NodeID }
+        else { return [] }
+        return list.sortedVolumes.filter { $0.NodeID != swarm.NodeID && $0.Name == name ?? $0.Name }
+    }
+
+    /// A hint for the plain list; nil unless other nodes have volumes.
+    package static func hint(_ engine: EngineClient) async -> String? {
+        let count: Int = await onOtherNodes(engine).count
         if count == 0 { return nil }
         return "other nodes have \(count) \(count == 1 ? "volume" : "volumes"): see `swarmctl volume ls --cluster`"
     }

@@ -12,6 +12,8 @@ struct ResolvedImages {
     private(set) var pins: [String: PinnedImage]
     /// See ``HeldImages/notes``.
     let notes: [String]
+    /// The images that their registries say they lack, or refuse to this user; sorted.
+    let unavailable: [String]
 
     /// - Parameters:
     ///   - known: the pins of an earlier lookup.
@@ -39,6 +41,7 @@ struct ResolvedImages {
         let answers = await Self.answers(to: Array(own.values) + left.values, policy, engine)
         // The managers warn of the other faults when they resolve a tag.
         let relevant = answers.filter { own[$0.key] != nil || isPreview && $0.value.isUnavailable }
+        unavailable = relevant.filter(\.value.isUnavailable).keys.sorted()
         if let warning = ImageLookup.warning(of: relevant) { engine.output.warning(warning) }
         for case (let image, .found(let pinned)) in answers where own[image] != nil { pins[image] = pinned }
         let deciding = answers.filter { own[$0.key] != nil || !held.writers(of: $0.key).isEmpty }

@@ -12,6 +12,8 @@ package struct KeptDeployment: Sendable {
         package let lines: [String]
         /// The statements to which the user must agree one by one.
         package let questions: [String]
+        /// The images that neither their registries nor this node have.
+        package let missingImages: [String]
     }
 
     package let stack: KeptStack
@@ -54,7 +56,9 @@ package struct KeptDeployment: Sendable {
     /// - Parameters:
     ///   - known: the versions of the files that the user has seen or deployed; nil if the edit replaces any.
     ///   - isTemplate: whether a stranger has written the files, so that they are checked like a deployer's.
-    package func review(known: [String]? = nil, isTemplate: Bool = false) async throws -> Review {
+    ///   - agreed: the findings, as `SUBJECT: REASON`, that the user has seen in a template's plan.
+    package func review(known: [String]? = nil, isTemplate: Bool = false, agreed: [String] = []) async throws -> Review
+    {
         engine.output.warn(of: deployment.plan.earlyWarnings)
         let dryRun = try await DryRun(deployment)
         let preview = try await dryRun.preview()
@@ -69,12 +73,25 @@ package struct KeptDeployment: Sendable {
             let survey = dryRun.survey
             let verdict = try await PolicyVerdict(on: survey.plan, removing: survey.removals, ofAnyUser: true, engine)
             let origin = isTemplate ? "These files come from a template" : "A deployer has written these files"
-            questions += (verdict?.findings ?? []).map {
-                "\(origin), and this needs your rights: \($0.Subject): \($0.Reason)"
+            // A template's plan lists its host names and ports.
+            let open: [PolicyFinding] = (verdict?.findings ?? []).filter { finding in
+                !isTemplate
+                    || !["host", "port"].contains(finding.Option)
+                        && !agreed.contains("\(finding.Subject): \(finding.Reason)")
             }
+            questions += open.map { "\(origin), and this needs your rights: \($0.Subject): \($0.Reason)" }
+        }
+        var missing: [String] = []
+        for image in dryRun.unavailableImages where (try? await engine.send("GET", ["images", image, "json"])) == nil {
+            missing.append(image)
+        }
+        if isTemplate, !missing.isEmpty {
+            questions.append(
+                "No registry offers \(missing.joined(separator: ", ")), so the template may be out of date. Name another "
+                    + "image, or deploy it only if a node has its own copy")
         }
         let caveats = dryRun.survey.caveats(of: preview, isExport: stack.exportNotes != nil)
-        return Review(preview: preview, lines: preview.lines + caveats, questions: questions)
+        return Review(preview: preview, lines: preview.lines + caveats, questions: questions, missingImages: missing)
     }
 
     /// The changes in a preview that these variables do not cause, such as `shop_web (deploy.replicas)`.

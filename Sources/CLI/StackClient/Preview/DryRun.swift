@@ -13,6 +13,8 @@ struct DryRun {
     private let awaitedImages: [String: String]
     private let pins: [String: PinnedImage]
     private let heldImages: [String]
+    /// See ``ResolvedImages/unavailable``.
+    let unavailableImages: [String]
     private let former: FormerState
     private let engine: EngineClient
 
@@ -28,6 +30,7 @@ struct DryRun {
         let images = try await ResolvedImages(
             of: survey.with(built), awaited: Set(awaited.keys), isPreview: true, engine)
         heldImages = images.notes
+        unavailableImages = images.unavailable
         former = try await FormerState(of: images.plan, policy, survey.objects, engine)
         (self.survey, self.engine) = (survey.with(images.plan), engine)
         (folders, awaitedImages, pins) = (files.folders, awaited, images.pins)

@@ -8,7 +8,7 @@ extension EngineClient {
         ("label", "\(StackLabels.namespace)=\(name)")
     }
 
-    func services(ofStack name: String) async throws -> [Docker.Service] {
+    package func services(ofStack name: String) async throws -> [Docker.Service] {
         try await get(["services"], try EngineClient.filters([EngineClient.stackFilter(name)]))
     }
 

@@ -10,6 +10,13 @@ package enum Console {
 
     package static var isTerminal: Bool { output.isTerminal }
     package static var isErrorTerminal: Bool { output.isErrorTerminal }
+    /// Whether standard output is `/dev/null`.
+    package static var isDiscarded: Bool {
+        var own: stat = stat()
+        var null: stat = stat()
+        return fstat(STDOUT_FILENO, &own) == 0 && stat("/dev/null", &null) == 0 && own.st_mode & S_IFMT == S_IFCHR
+            && own.st_rdev == null.st_rdev
+    }
     package static var width: Int? { output.width }
 
     package static func line(_ text: String) { output.line(text) }
@@ -59,12 +66,13 @@ package enum Console {
     /// Asks for confirmation on the terminal.
     ///
     /// - Throws: ``CommandFailure`` if standard input is not a terminal.
-    package static func confirms(_ prompt: String) throws -> Bool {
+    package static func confirms(_ prompt: String, byDefault: Bool = false) throws -> Bool {
         guard isatty(STDIN_FILENO) == 1 else {
             throw CommandFailure("cannot ask for confirmation, as standard input is not a terminal: add --yes")
         }
         output.write(TerminalText.lines(prompt), to: STDERR_FILENO)
-        return ["y", "yes"].contains(try (inputLine() ?? "").stripped.lowercased())
+        let answer: String = try (inputLine() ?? "").stripped.lowercased()
+        return byDefault ? !["n", "no"].contains(answer) : ["y", "yes"].contains(answer)
     }
 
     /// Asks for confirmation on standard input, which may be a pipe (`yes | …`). EOF is an error.

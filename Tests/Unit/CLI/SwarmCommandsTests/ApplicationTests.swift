@@ -99,6 +99,87 @@ import Testing
         #expect(await refusal(settings, set: ["B": "1"]).contains("has no variable B"))
     }
 
+    private static let analytics: String = """
+        services:
+          web:
+            image: umami
+            environment:
+              DATABASE_URL: postgresql://umami:umami@db:5432/umami
+              APP_SECRET: ${APP_SECRET:-change_me}
+          db:
+            image: postgres
+            healthcheck: {test: [CMD-SHELL, pg_isready -U umami -d umami]}
+            environment: [POSTGRES_USER=umami, POSTGRES_PASSWORD=umami]
+
+        """
+
+    private func environment(of app: Application) -> [String: String] {
+        let lines: [String] = app.plan.services.flatMap(\.spec.task.container.environment)
+        return Dictionary(lines.map { (String($0.prefix { $0 != "=" }), String($0.drop { $0 != "=" }.dropFirst())) }) {
+            $1
+        }
+    }
+
+    @Test(arguments: [nil, "mine"])
+    func `A known password is replaced in variables and URLs, and stays as a name`(given: String?) async throws {
+        let app = try await application("", Self.analytics, set: given.map { ["POSTGRES_PASSWORD": $0] } ?? [:])
+        let values: [String: String] = environment(of: app)
+        let password: String = try #require(app.variables["POSTGRES_PASSWORD"])
+        #expect(password == given || given == nil && password.count == 32)
+        #expect(values["POSTGRES_PASSWORD"] == password && values["POSTGRES_USER"] == "umami")
+        #expect(values["DATABASE_URL"] == "postgresql://umami:\(password)@db:5432/umami")
+        #expect(values["APP_SECRET"]?.count == 32 && !app.compose.contains(password))
+        #expect(app.compose.contains("image: umami") && !app.lines.joined().contains("spells out"))
+    }
+
+    @Test func `A known password of the settings changes in its URL too`() async throws {
+        let settings: String = "[config.env]\nDB_PASS = 'known'\nURL = 'db://u:known@db'"
+        let app = try await application(settings, Self.web + "    env_file: .env\n", set: ["DB_PASS": "mine"])
+        #expect(app.variables == ["DB_PASS": "mine", "URL": "db://u:mine@db"])
+    }
+
+    @Test func `A known password that a command has too stays, and is listed`() async throws {
+        let compose: String =
+            Self.web + "    command: serve --requirepass known\n    environment: {REDIS_PASSWORD: known}\n"
+        let app = try await application("", compose)
+        #expect(environment(of: app)["REDIS_PASSWORD"] == "known" && app.lines.last == "  REDIS_PASSWORD")
+        #expect(await refusal("", compose, set: ["REDIS_PASSWORD": "mine"]).contains("in a command or a file"))
+    }
+
+    @Test func `A required variable is listed, and stops only the installation`() async throws {
+        let compose: String = Self.web + "    environment:\n      TOKEN: ${TUNNEL:?set it}\n"
+        let app = try await application("[config.env]\nTUNNEL = ''", compose)
+        #expect(app.required == ["TUNNEL"] && app.variables.isEmpty)
+        #expect(throws: CommandFailure.self) { try app.checkRequiredVariables() }
+        try await application("", compose, set: ["TUNNEL": "a"]).checkRequiredVariables()
+    }
+
+    @Test func `A file without ro is copied into a volume`() async throws {
+        let settings: String = ["a.ini", "b.ini", "conf/c.ini"].map {
+            "[[config.mounts]]\nfilePath = '\($0)'\ncontent = '1'\n"
+        }
+        .joined()
+        let mounts: String =
+            "    volumes: ['../files/a.ini:/a.ini', '../files/b.ini:/b.ini:ro', '../files/conf:/conf']\n"
+        let container: ContainerSpec = try await application(settings, Self.web + mounts).plan.services[0].spec.task
+            .container
+        #expect(container.labels[OwnLabel.copiedFiles.name] == "/a.ini:/conf/c.ini")
+        let file: Mount = try #require(container.mounts.first { $0.target == "/a.ini" })
+        #expect(file.folderName == "app_files.web" && file.subpath == "files/a.ini" && !file.readOnly)
+    }
+
+    @Test func `A new host name replaces the former one and its scheme`() {
+        let text: String = "host: a.test, http://api.a.test/x, data.test, a.test.org"
+        #expect(
+            Reinstallation.moving(text, from: "a.test", to: "b.com", isSecure: true)
+                == "host: b.com, https://api.b.com/x, data.test, a.test.org")
+    }
+
+    @Test func `Tags give categories`() {
+        #expect(AppCategory.names(for: ["self-hosted", "Object-Storage", "llm"]) == ["AI", "Files and backups"])
+        #expect(AppCategory.names(for: ["self-hosted"]) == ["Other"])
+    }
+
     @Test func `All addresses are below the user's host name, and public ones use HTTPS`() async throws {
         let settings =
             "[variables]\napi_domain = '${domain}'\nmain_domain = '${domain}'\n"
