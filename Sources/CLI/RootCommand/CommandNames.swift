@@ -10,6 +10,8 @@ enum CommandNames {
         "unlock-key": "unlock-key", "update": "update",
     ]
     private static let synonyms = ["list": "ls", "remove": "rm", "up": "deploy"]
+    /// The commands that replace or delete data. No misspelling is corrected to one of them.
+    private static let harmful: Set<String> = ["cp", "leave", "prune", "recover", "release", "restore", "rm", "use"]
 
     /// Translates `swarm init` to `init`, `service list` to `service ls`, `stack up` to `stack deploy`.
     static func translated(_ arguments: ArraySlice<String>) -> ArraySlice<String> {
@@ -64,13 +66,19 @@ enum CommandNames {
     static func fault(
         of word: String?, behind names: [String], _ type: (any ParsableCommand.Type)?
     ) -> String? {
+        if names == ["update"], let word, !word.hasPrefix("-") {
+            return "`swarmctl update` changes the cluster's settings: did you mean `swarmctl stack update \(word)` or "
+                + "`swarmctl service update \(word)`?"
+        }
         let commands = type?.configuration.subcommands ?? Swarmctl.subcommands
         guard let word, !word.hasPrefix("-"), word != "help", !commands.isEmpty,
             type?.configuration.defaultSubcommand == nil
         else { return nil }
         let known = commands.filter { $0.configuration.shouldDisplay }.map { $0._commandName }
         let place = (["swarmctl"] + names).joined(separator: " ")
-        var meant = Misspelling.near(word, among: known).map { "\(place) \($0)" }
+        var meant = Misspelling.near(word, among: known).filter { !harmful.contains($0) }.map { "\(place) \($0)" }
+        // As after `docker compose`.
+        if type == nil, word == "up" { meant = ["swarmctl stack deploy"] }
         if meant.isEmpty, type == nil {
             // A subcommand without its group, such as `scale` or `deploy`.
             let groups = commands.filter { find(word, in: $0.configuration.subcommands) != nil }

@@ -1,6 +1,6 @@
 import ClusterModel
 import Compose
-import DockerSchema
+package import DockerSchema
 import SourceSchema
 package import SwarmClient
 
@@ -72,7 +72,7 @@ package struct StackRemoval {
     }
 
     /// Groups the services so that each comes before those in its `depends_on`.
-    private static func rounds(of services: [Docker.Service]) -> [[Docker.Service]] {
+    package static func rounds(of services: [Docker.Service]) -> [[Docker.Service]] {
         var rounds: [[Docker.Service]] = []
         var rest: [Docker.Service] = services
         while !rest.isEmpty {

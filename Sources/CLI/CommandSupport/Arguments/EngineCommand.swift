@@ -37,6 +37,8 @@ extension EngineCommand {
         } catch var failure as CommandFailure where failure.cause == .noSuchContainer {
             if let tasks = await engine.tasks(insteadOf: failure, for: self) {
                 failure.message = tasks
+            } else if let hint = await engine.stackCommand(insteadOf: failure, verb: Self._commandName) {
+                failure.message += "\n" + hint
             } else if await engine.isWorker {
                 failure.message += "\nThis node is a worker: tasks on other nodes are reached from a manager"
             } else {

@@ -76,6 +76,14 @@ extension EngineClient {
 }
 
 extension EngineClient {
+    /// The advice if the missing container of `logs`, `restart`, `start` or `stop` is a stack.
+    func stackCommand(insteadOf failure: CommandFailure, verb: String) async -> String? {
+        guard ["logs", "restart", "start", "stop"].contains(verb), let name = failure.missingContainer,
+            (try? await services(ofStack: name))?.isEmpty == false
+        else { return nil }
+        return "\(name) is a stack: run `swarmctl stack \(verb) \(name)`"
+    }
+
     /// Returns nil if there is no such service, or this node is not a manager.
     package func service(called name: String) async throws -> Docker.Service? {
         do {

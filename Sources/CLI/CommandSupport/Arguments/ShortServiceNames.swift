@@ -10,7 +10,8 @@ package import SwarmClient
 // `exec`, take a service's key in the compose file: `web` for `shop_web`. If several stacks have the key, or no stack is
 // named, the working directory's stack is meant. Each guess is printed on standard error.
 //
-// Commands that change something only suggest the full name, except for `service scale`, which takes a unique key.
+// Commands that change something only suggest the full name, except for `service scale`, `restart` and
+// `rebalance`, which take a unique key.
 
 /// The purpose for which a command looks up a key, which decides the stacks that count.
 package enum KeyUse {

@@ -55,7 +55,7 @@ struct NetworkCreate: EngineCommand {
             A macvlan network needs its settings on each node first:
 
               swarmctl network create --config-only --subnet 192.0.2.0/24 \\
-                --ip-range 192.0.2.128/25 -o parent=eth0 office
+                --ip-range 192.0.2.128/25 -o parent=eth0 --node n2 office
               swarmctl network create -d macvlan --scope swarm --config-from office lan
             """)
 
@@ -82,8 +82,16 @@ struct NetworkCreate: EngineCommand {
     @Option(help: "Add a label: KEY=VALUE; repeatable") var label: [String] = []
     @Option(name: [.customShort("o"), .customLong("opt")], help: "Driver option: KEY=VALUE; repeatable")
     var options: [String] = []
+    @Option(help: "On a manager: the node that gets a local or config-only network (default: this one)")
+    var node: String?
 
-    var commandScope: CommandScope { driver == "overlay" && !configOnly ? .cluster : .node }
+    private var isOverlay: Bool { driver == "overlay" && !configOnly }
+    var commandScope: CommandScope { isOverlay || node != nil ? .cluster : .node }
+
+    func validate() throws {
+        guard node != nil, isOverlay || scope == "swarm" else { return }
+        throw ValidationError("--node is for local networks: every node gets a network of the cluster")
+    }
 
     func run(_ engine: EngineClient) async throws {
         var request = Docker.NetworkCreate(Name: name)
@@ -106,7 +114,11 @@ struct NetworkCreate: EngineCommand {
             AuxiliaryAddresses: auxAddress.isEmpty ? nil : try FlagValue.pairs(auxAddress))
         if let index { configs[index] = config } else if config != Docker.IPAMConfig() { configs.append(config) }
         if !configs.isEmpty { request.IPAM = Docker.IPAM(Driver: "default", Config: configs) }
-        let created = try await engine.post(["networks", "create"], [], request, as: Docker.NetworkCreated.self)
+        func create(below path: [String]) async throws -> Docker.NetworkCreated {
+            try await engine.post(path + ["networks", "create"], [], request)
+        }
+        let created: Docker.NetworkCreated =
+            if let node { try await engine.request(toNode: node, create) } else { try await create(below: []) }
         if !created.Warning.isEmpty { Console.error("WARNING: \(created.Warning)") }
         Console.line(created.Id)
     }
@@ -137,8 +149,15 @@ struct NetworkRemove: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Names or IDs of networks") var networks: [String]
+    @Option(help: "On a manager: the node whose local networks are meant (default: this one)") var node: String?
+
+    var commandScope: CommandScope { node == nil ? .node : .cluster }
 
     func run(_ engine: EngineClient) async throws {
-        try await engine.remove("networks", networks)
+        guard let node else { return try await engine.remove("networks", networks) }
+        for name in networks {
+            _ = try await engine.request(toNode: node) { try await engine.send("DELETE", $0 + ["networks", name]) }
+            Console.line(name)
+        }
     }
 }

@@ -24,7 +24,9 @@ struct ServiceRebalance: ClusterCommand, WaitingCommand {
     @Argument(help: "Names or IDs of services", transform: Pasted.name) var services: [String]
 
     func run(_ engine: EngineClient) async throws {
-        try await Rebalancing(engine: engine, wait: wait, isTrial: dryRun).run(services, toward: nil)
+        var names: [String] = []
+        for name in services { names.append(try await engine.service(orKey: name, for: .change).name) }
+        try await Rebalancing(engine: engine, wait: wait, isTrial: dryRun).run(names, toward: nil)
     }
 }
 

@@ -11,7 +11,8 @@ struct ServiceCommand: AsyncParsableCommand {
         commandName: "service", abstract: "Manage services",
         subcommands: [
             ServiceCreate.self, ServiceList.self, ServiceTasks.self, ServiceInspect.self, ServiceScale.self,
-            ServiceUpdate.self, ServiceRollback.self, ServiceHistory.self, ServiceRun.self, ServiceRemove.self,
+            ServiceUpdate.self, ServiceRestart.self, ServiceRollback.self, ServiceHistory.self, ServiceRun.self,
+            ServiceRemove.self,
             ServiceLogs.self, ServiceStats.self, ServiceRebalance.self, ServicePromote.self,
         ])
 }
@@ -99,10 +100,12 @@ struct ServiceInspect: ClusterCommand {
 
     func run(_ engine: EngineClient) async throws {
         if pretty { return try await PrettyInspection.show(services: services, engine) }
+        // A script that discards the output tests whether the name is taken.
+        let use: KeyUse = Console.isDiscarded ? .inspect : .read
         var found: [JSONValue] = []
         for name in services {
             found.append(
-                try await engine.reading(service: name, for: .inspect) {
+                try await engine.reading(service: name, for: use) {
                     try await engine.get(["services", $0], EngineClient.asSent, as: JSONValue.self)
                 })
         }

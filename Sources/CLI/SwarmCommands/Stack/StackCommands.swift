@@ -10,14 +10,33 @@ import SwarmClient
 struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
-        subcommands: [
-            StackDeploy.self, StackRun.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
-            StackRetry.self, MaintenanceCommand.self, StackRestoreCommand.self, StackOutdated.self, StackUpdate.self,
-            StackHistory.self, StackRollbackCommand.self, StackList.self,
-            StackServices.self, StackTasks.self, StackLogs.self, StackStop.self, StackStart.self, StackRemove.self,
-            StackConfig.self, StackExport.self,
-            StackFilesCommand.self, StackEdit.self, StackEnvCommand.self, StackKey.self, StackAllow.self,
-            StackApprove.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Deployment",
+                subcommands: [
+                    StackDeploy.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
+                    StackRetry.self, StackApprove.self,
+                ]),
+            CommandGroup(
+                name: "Inspection", subcommands: [StackList.self, StackServices.self, StackTasks.self, StackLogs.self]),
+            CommandGroup(
+                name: "Operation",
+                subcommands: [
+                    StackRestart.self, StackStop.self, StackStart.self, StackRun.self, MaintenanceCommand.self,
+                    StackRemove.self,
+                ]),
+            CommandGroup(
+                name: "Update and recovery",
+                subcommands: [
+                    StackOutdated.self, StackUpdate.self, StackHistory.self, StackRollbackCommand.self,
+                    StackRestoreCommand.self,
+                ]),
+            CommandGroup(
+                name: "Configuration",
+                subcommands: [
+                    StackEdit.self, StackEnvCommand.self, StackFilesCommand.self, StackConfig.self, StackExport.self,
+                    StackKey.self, StackAllow.self,
+                ]),
         ])
 }
 
@@ -176,8 +195,14 @@ struct StackList: ClusterCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
+    @Flag(help: "List the removed stacks whose files are kept, for `stack files` and `stack edit`")
+    var removed: Bool = false
 
     func run(_ engine: EngineClient) async throws {
+        if removed {
+            let rows: [[String: String]] = try await engine.removedStacks().map { ["Name": $0] }
+            return try Listing(columns: [("NAME", "Name")], rows: rows, key: "Name").print(output)
+        }
         let services = try await engine.get(
             ["services"], try EngineClient.filters([("label", StackLabels.namespace)]), as: [Docker.Service].self)
         try StackList.listing(of: services, isForTerminal: output.isForTerminal).print(output)
@@ -241,6 +266,7 @@ struct StackTasks: ClusterCommand {
         let services = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
         let sleepers = Set(services.compactMap { $0.sleepNote(now: LocalTime.now) }).sorted()
+        if services.isEmpty, tasks.isEmpty, filter.isEmpty { throw await engine.failure(ofMissingStack: name) }
         if tasks.isEmpty, filter.isEmpty, sleepers.isEmpty { throw CommandFailure("stack \(name) has no tasks") }
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
         if output.format == nil, !output.quiet { for note in sleepers { Console.error(note) } }

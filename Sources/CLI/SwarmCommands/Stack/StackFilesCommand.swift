@@ -25,8 +25,12 @@ struct StackFilesCommand: ClusterCommand {
     @Option(help: ArgumentHelp("Write the files below this folder", valueName: "folder")) var to: String?
     @Flag(help: "With --to: overwrite files that have another content") var force = false
     @Flag(help: "Print the kept values of the shell and of .env instead") var values = false
+    @Flag(help: "Delete the files that a removed stack has left") var rm: Bool = false
 
     func validate() throws {
+        if rm, stack.name == nil || revision != nil || to != nil || values {
+            throw ValidationError("--rm takes the name of a removed stack, and no other option")
+        }
         if force, to == nil { throw ValidationError("--force needs --to") }
         if values, to != nil { throw ValidationError("--values and --to cannot be used together") }
         if to == "" { throw ValidationError("--to needs a folder") }
@@ -34,6 +38,10 @@ struct StackFilesCommand: ClusterCommand {
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
+        if rm {
+            try await engine.send("DELETE", ["stacks", name, "files"])
+            return Console.line(name)
+        }
         let view = try await engine.keptFiles(ofStack: name, revision: revision)
         guard let files = view.Files else {
             let reason = view.lack(inStack: name) + (revision.map { " (revision \($0))" } ?? "")

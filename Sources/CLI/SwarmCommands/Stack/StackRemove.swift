@@ -1,5 +1,7 @@
 import ArgumentParser
 import CommandSupport
+import DockerSchema
+import Operations
 import StackClient
 import SwarmClient
 
@@ -23,6 +25,15 @@ struct StackRemove: ClusterCommand, WaitingCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
+        var volumes: [String] = []
+        for name in names where Console.isErrorTerminal && !wait.quiet {
+            // The removal goes on if this request fails.
+            volumes += ((try? await engine.ownVolumes(ofStack: name, .stored)) ?? []).map(\.reference)
+        }
         try await StackRemoval(of: names, try wait.value(), engine).run()
+        if volumes.isEmpty { return }
+        Console.error(
+            "The volumes are kept. An administrator deletes them with `swarmctl volume rm "
+                + "\(volumes.joined(separator: " "))`")
     }
 }

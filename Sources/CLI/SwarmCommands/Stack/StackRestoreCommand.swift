@@ -32,7 +32,9 @@ struct StackRestoreCommand: ClusterCommand, WaitingCommand {
     @Option(help: "Repository (default: all of the cluster's)") var from: String?
     @Flag(help: "Return to the data from before a restore, or cancel one") var undo = false
     @Flag(help: "Only show the plan") var dryRun = false
-    @Flag(name: .shortAndLong, help: "Do not ask for confirmation at a terminal") var force = false
+    @Flag(name: .shortAndLong, help: "Do not ask for confirmation at a terminal") var yes = false
+    @Flag(name: .shortAndLong, help: "Like --yes; with --undo, also end a stuck restore on mixed data")
+    var force = false
     @OptionGroup var wait: WaitOptions
 
     func validate() throws {
@@ -85,7 +87,7 @@ struct StackRestoreCommand: ClusterCommand, WaitingCommand {
 
     /// - Returns: nil after a dry run, or if the user declines.
     private func begin(_ query: [(String, String)], _ engine: EngineClient) async throws -> Docker.StackRestoreReport? {
-        let asks = !force && LocalTerminal.isInput && Console.isTerminal
+        let asks = !force && !yes && LocalTerminal.isInput && Console.isTerminal
         let plan = try await engine.restore(stack: stack, query, isDryRun: dryRun || asks)
         try show(plan)
         guard dryRun || asks else { return plan }

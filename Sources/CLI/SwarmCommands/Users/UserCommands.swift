@@ -27,7 +27,8 @@ struct UserCommand: AsyncParsableCommand {
         // The address is asked first, so that a failure loses no link.
         let dashboard = change.LinkForSeconds == nil ? nil : try await engine.dashboardURL()
         let answer = try await engine.changeUser(name, change, verb)
-        for warning in answer.Warnings { Console.error("WARNING: \(warning)") }
+        let steps: [String] = await StackAdmission.openSteps(for: name, deploying: change.AddDeploy ?? [], engine)
+        for warning in answer.Warnings + steps { Console.error("WARNING: \(warning)") }
         if let secret = answer.LinkSecret {
             if dashboard == nil {
                 Console.error(
@@ -37,14 +38,18 @@ struct UserCommand: AsyncParsableCommand {
             let link = AccessJSON.PasswordLink.url(base: dashboard ?? "https://DASHBOARD", secret: secret)
             if isQuiet { return Console.line(link) }
             Console.line("To choose a password as \(name), open this link:\n\n    \(link)\n")
-            return Console.error("The link works once, until \(answer.User.LinkUntil ?? "it expires").")
+            return Console.error("The link works once, until \(end(answer.User.LinkUntil)).")
         }
         guard let invitation = answer.Invitation else { return Console.line(name) }
         if isQuiet { return Console.line(invitation) }
         Console.line("To use the cluster as \(name), run the following command:\n")
         // Some shells treat the brackets of an IPv6 address as a glob.
         Console.line("    swarmctl context add prod \(invitation.contains("[") ? "'\(invitation)'" : invitation)\n")
-        Console.error("The invitation works once, until \(answer.User.InvitedUntil ?? "it expires").")
+        Console.error("The invitation works once, until \(end(answer.User.InvitedUntil)).")
+    }
+
+    private static func end(_ time: String?) -> String {
+        time.map { LocalTime.text($0, now: LocalTime.now) } ?? "it expires"
     }
 
     /// Returns the seconds of `90d`, `12h` and the like; 0 for `never`.

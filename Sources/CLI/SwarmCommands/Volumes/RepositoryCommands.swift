@@ -137,7 +137,8 @@ struct RepositoryRemove: ClusterCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Location of the repository") var location: String
-    @Flag(name: .shortAndLong, help: "Do not ask for confirmation") var force = false
+    @Flag(name: [.short, .long, .customShort("y"), .customLong("yes")], help: "Do not ask for confirmation")
+    var force = false
 
     func run(_ engine: EngineClient) async throws {
         let name = BackupRepository.name(of: location)

@@ -91,21 +91,6 @@ struct VolumeInspect: EngineCommand {
     }
 }
 
-struct VolumeRemove: EngineCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "rm", abstract: "Remove volumes and their data",
-        discussion: "EXAMPLE: swarmctl volume rm data")
-
-    @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Names of volumes") var volumes: [String]
-    @Flag(name: .shortAndLong, help: "Remove a stopped stack's volume too, and ignore missing volumes") var force =
-        false
-
-    func run(_ engine: EngineClient) async throws {
-        try await engine.remove("volumes", volumes, force ? [("force", "true")] : [])
-    }
-}
-
 struct VolumePrune: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "prune", abstract: "Remove unused volumes of this node",

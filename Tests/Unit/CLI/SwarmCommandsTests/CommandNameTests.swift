@@ -34,6 +34,18 @@ import Testing
         ("service lst", "unknown command `swarmctl service lst`: did you mean `swarmctl service ls`?"),
         ("scale web=2", "unknown command `swarmctl scale`: did you mean `swarmctl service scale`?"),
         ("compose up", "unknown command `swarmctl compose`: did you mean `swarmctl migrate compose`?"),
+        ("up -d", "unknown command `swarmctl up`: did you mean `swarmctl stack deploy`?"),
+        (
+            "stack restoree shop",
+            "unknown command `swarmctl stack restoree`: `swarmctl stack --help` lists all commands"
+        ),
+        ("stack restrat shop", "unknown command `swarmctl stack restrat`: did you mean `swarmctl stack restart`?"),
+        ("volume rn data", "unknown command `swarmctl volume rn`: `swarmctl volume --help` lists all commands"),
+        (
+            "update shop",
+            "`swarmctl update` changes the cluster's settings: did you mean `swarmctl stack update shop` or "
+                + "`swarmctl service update shop`?"
+        ),
         ("kubectl get", "unknown command `swarmctl kubectl`: `swarmctl help --all` lists all commands"),
     ])
     func anUnknownCommandGetsASuggestion(given: String, fault: String) {

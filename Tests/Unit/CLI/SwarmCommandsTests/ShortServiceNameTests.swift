@@ -80,7 +80,11 @@ import Testing
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", file, on: engine)
-            for verb in ["inspect", "update", "rm", "rollback"] {
+            for verb in ["inspect", "rebalance", "restart"] {
+                let result = try await swarmctl("service", verb, "web", on: engine)
+                #expect(result.status == 0 && result.stderr.hasPrefix("Using service app_web"), "\(verb): \(result)")
+            }
+            for verb in ["update", "rm", "rollback"] {
                 let result = try await swarmctl("service", verb, "web", on: engine)
                 #expect(result.status == 1 && result.stdout.isEmpty, "\(verb): \(result)")
                 #expect(
