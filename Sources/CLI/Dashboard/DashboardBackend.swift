@@ -86,12 +86,9 @@ actor DashboardBackend {
                 return try await engine.updateService(service, to: spec, resolvesImage: true).Warnings ?? []
             }
         case .restart(let id):
-            return try await changeService(id) { service in
-                var spec = service.Spec
-                let forced = spec.TaskTemplate?.ForceUpdate ?? 0
-                spec.TaskTemplate?.ForceUpdate = forced + 1
-                return try await engine.updateService(service, to: spec).Warnings ?? []
-            }
+            let service: Docker.Service = try await engine.get(["services", id])
+            // The page shows the progress.
+            try await Restart(of: [service], engine).run(engine) { _, _ in }
         case .promote(let id):
             try await engine.send("POST", ["services", id, "promote"])
         case .create(let kind, let name, let content, let stack):

@@ -91,7 +91,7 @@ struct DashboardHistory: Codable, Hashable {
 /// The actions on a whole stack, except for deploying it.
 enum DashboardStackAction: Hashable {
     case rollBack(to: UInt64, allowsLoss: Bool = false)
-    case remove, pause, resume, retry
+    case pause, resume, retry
     case approve(commit: String), cancel(deployment: String), repeatPlan(deployment: String)
     case beginMaintenance(page: String?, allow: [String]?), endMaintenance
     case update(services: [String])
@@ -141,9 +141,6 @@ extension EngineClient {
         case .rollBack(let number, let allowsLoss):
             try await checkWriters(ofStack: name, returningTo: number, allowsLoss: allowsLoss, Waiting())
             _ = try await rollBackStack(name, to: number)
-        case .remove:
-            // A browser that stops waiting must not leave half a stack. The removal's waits have a timeout.
-            try await Task { try await StackRemoval(of: [name], Waiting(quiet: true), self).run() }.value
         case .pause: try await send("POST", ["stacks", name, "source", "pause"])
         case .resume: try await send("POST", ["stacks", name, "source", "resume"])
         case .retry: try await send("POST", ["stacks", name, "source", "sync"], [("deploy", "1")])

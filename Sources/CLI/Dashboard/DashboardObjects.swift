@@ -118,9 +118,11 @@ extension DashboardObjects {
         let users = Self.users(services) { [$0.Spec.Name ?? ""] }
         let items = zip(list.sortedVolumes, ClusterVolumeListing.rows(of: list, now: now)).map { volume, row in
             Item(
-                id: "\(volume.NodeID)/\(volume.Name)", name: volume.Name,
+                id: volume.pageID, name: volume.Name,
                 cells: ["Node", "Size", "LastBackup", "Copy"].map { row[$0] ?? "" },
                 users: volume.Services.flatMap { users[$0] ?? [] }, problems: volume.Problems,
+                removal: volume.Services.isEmpty && volume.Users?.isEmpty != false
+                    ? "swarmctl volume rm \(volume.reference)" : nil,
                 containers: (volume.Users ?? []).filter { user in !volume.Services.contains { user.hasPrefix("\($0).") }
                 })
         }
@@ -189,8 +191,7 @@ extension EngineClient {
     /// Removes an unused secret, config or network.
     func remove(_ kind: DashboardKind, id: String) async throws {
         guard [.secrets, .configs, .networks].contains(kind) else {
-            throw CommandFailure(
-                "the dashboard does not remove \(kind): run `swarmctl \(kind.singular) rm` on the node")
+            throw CommandFailure("this request removes only secrets, configs and networks")
         }
         // The daemon would also accept a name or the prefix of an ID.
         guard let item = try await objects(kind).items.first(where: { $0.id == id }) else {
@@ -209,7 +210,7 @@ extension EngineClient {
     /// Creates a secret or config.
     func create(_ kind: DashboardKind, name: String, content: String, stack: String? = nil) async throws {
         guard [.secrets, .configs].contains(kind) else {
-            throw CommandFailure("the dashboard creates secrets and configs, but no \(kind): use swarmctl")
+            throw CommandFailure("this request creates only secrets and configs")
         }
         var spec = Docker.PayloadSpec(Name: name, Data: DockerJSON.base64(Array(content.utf8)))
         if let stack { spec.Labels = [StackLabels.namespace: stack] }

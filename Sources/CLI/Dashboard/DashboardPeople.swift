@@ -16,6 +16,8 @@ enum DashboardPeople: Hashable {
         var view: [String]?
         /// The caller's own, for whatever hands out an administrator's rights.
         var password: String?
+        /// Whether the page goes on with ``DashboardRoles/admit(_:)``.
+        var admits: Bool?
     }
 
     private struct Account: Codable {
@@ -58,7 +60,8 @@ enum DashboardPeople: Hashable {
         case .add(let wish):
             if wish.admin == true { try await seat.recheck(wish.password ?? "") }
             (change.Admin, change.AddDeploy, change.AddView) = (wish.admin, wish.deploy, wish.view)
-            return try await DashboardPeople.invite(wish.name, change, "create", engine)
+            let unprepared: [String] = wish.admits == true ? [] : wish.deploy ?? []
+            return try await DashboardPeople.invite(wish.name, change, "create", engine, unprepared: unprepared)
         case .reset(let wish):
             if try await engine.get(["users", wish.name], as: AccessJSON.User.self).Admin {
                 try await seat.recheck(wish.password ?? "")
@@ -72,15 +75,19 @@ enum DashboardPeople: Hashable {
         return try .json([String]())
     }
 
+    /// - Parameter unprepared: the patterns of the stacks whose open steps are among the warnings.
     private static func invite(
-        _ name: String, _ change: AccessJSON.UserChange, _ verb: String, _ engine: EngineClient
+        _ name: String, _ change: AccessJSON.UserChange, _ verb: String, _ engine: EngineClient,
+        unprepared: [String] = []
     ) async throws -> DashboardAnswer {
         var change = change
         change.LinkForSeconds = AccessJSON.UserChange.usualSeconds
         let base = try await engine.dashboardURL()
         let answer = try await engine.changeUser(name, change, verb)
+        let steps: [String] = await StackAdmission.openSteps(for: name, deploying: unprepared, engine)
         return try .json(
-            Link(secret: answer.LinkSecret, until: answer.User.LinkUntil, base: base, warnings: answer.Warnings))
+            Link(secret: answer.LinkSecret, until: answer.User.LinkUntil, base: base, warnings: answer.Warnings + steps)
+        )
     }
 }
 

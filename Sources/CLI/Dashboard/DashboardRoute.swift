@@ -25,6 +25,7 @@ enum DashboardRoute: Hashable {
     case variables(stack: String), setVariable(stack: String, name: String, value: String?)
     case outdated(stack: String, asks: Bool)
     case change(DashboardChange)
+    case upkeep(DashboardUpkeep), roles(DashboardRoles)
     case people(DashboardPeople), setup(DashboardSetup), editor(DashboardEditor), apps(DashboardApps)
     case logInAs(name: String, password: String, code: String?, stays: Bool), logOut
     case changeLogin(AccessJSON.LoginChange)
@@ -72,6 +73,8 @@ enum DashboardRoute: Hashable {
             case ("POST", "people") where rest == ["account"]:
                 (try? DockerJSON.decode(AccessJSON.LoginChange.self, from: body)).map { .changeLogin($0) }
             case (_, "people"): DashboardPeople(method, rest, query, body).map { .people($0) }
+            case (_, "upkeep"): DashboardUpkeep(method, rest, query, body).map { .upkeep($0) }
+            case (_, "roles"): DashboardRoles(method, rest, query, body).map { .roles($0) }
             case (_, "setup"): DashboardSetup(method, rest, query, body).map { .setup($0) }
             case (_, "editor"): DashboardEditor(method, rest, query, body).map { .editor($0) }
             case (_, "apps"): DashboardApps(method, rest, query, body).map { .apps($0) }
@@ -139,7 +142,6 @@ enum DashboardRoute: Hashable {
         // Revision 0 would remove the stack.
         case ("rollback", let number?) where number > 0:
             return .stackAction(wish.name, .rollBack(to: number, allowsLoss: wish.allowsLoss == true))
-        case ("remove", nil): return .stackAction(wish.name, .remove)
         case ("pause", nil): return .stackAction(wish.name, .pause)
         case ("resume", nil): return .stackAction(wish.name, .resume)
         case ("retry", nil):

@@ -222,6 +222,8 @@ package final class DashboardServer: Sendable {
             let texts: [String] = warnings.withLock { $0 }
             return try .json(texts)
         case .people(let request): return try await request.answer(at: seat)
+        case .upkeep(let request): return try await request.answer(at: seat)
+        case .roles(let request): return try await request.answer(at: seat)
         case .setup(let request): return try await request.answer(at: seat)
         case .editor(let request): return try await request.answer(at: seat)
         case .apps(let request): return try await request.answer(at: seat)

@@ -97,7 +97,7 @@ export function updateImage(service) {
 
 export const restart = service => act({
   title: `Restart ${service.Name}`, verb: "Restart", path: `services/${service.ID}/restart`,
-  same: () => command("service", "update", "--force", service.Name),
+  same: () => command("service", "restart", service.Name),
   cost: () => `All tasks are replaced. ${service.Pace}`,
 });
 

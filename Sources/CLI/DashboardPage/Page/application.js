@@ -3,23 +3,35 @@ import {act} from "./actions.js";
 import {curves} from "./curves.js";
 import {dataTab} from "./data.js";
 import {button, command, element, heading, link, put, section} from "./elements.js";
-import {deploymentsTab, historyTab, removeStack, siteLinks, sourcePart, storySeconds} from "./history.js";
-import {imagesTab} from "./images.js";
+import {deploymentsTab, historyTab, siteLinks, sourcePart, storySeconds} from "./history.js";
+import {imagesTab, updateImagesButton} from "./images.js";
 import {logs} from "./logs.js";
 import {maintenance} from "./maintenance.js";
 import {troubles} from "./overview.js";
+import {cluster as known} from "./page.js";
 import {address, read, repeat} from "./requests.js";
 import {mayDeploy, onlyIf} from "./rights.js";
 import {serviceTable, stackAddress} from "./services.js";
+import {removeStack, restartStack} from "./upkeep.js";
 import {variablesTab} from "./variables.js";
 
 // The host names of the front door as links, and the published ports.
 export function addressList(urls, services) {
   const ports = services.flatMap(row => (row.Ports ?? "").split(",").flatMap(port => {
     const [, number, protocol] = port.match(/^\s*(?:\*:)?(.+)->.*\/(\w+)/) ?? [];
-    return number ? [`Port ${number}${protocol === "tcp" ? "" : `/${protocol}`} → ${row.Name}`] : [];
+    if (!number) return [];
+    const text = `Port ${number}${protocol === "tcp" ? "" : `/${protocol}`} → ${row.Name}`;
+    // A range, and a port on a single address, have no link.
+    return protocol === "tcp" && /^\d+$/.test(number) ? link(text, `${number === "443" ? "https" : "http"}://${nodeHost()}:${number}/`) : text;
   }));
   return [...siteLinks(urls), ...ports];
+}
+
+// Every node serves a published port. A loopback address may be the end of a tunnel, which leads only to the dashboard.
+function nodeHost() {
+  const address = known.nodes.find(row => row.Address && row.Status === "Ready")?.Address;
+  if (!address || !/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname)) return location.hostname;
+  return address.includes(":") ? `[${address}]` : address;
 }
 
 function overviewTab(stack, closed) {
@@ -88,9 +100,10 @@ export function stackView(closed, name) {
   const remove = button("Remove", () => removeStack(name, stack.services.length, stack.story?.source));
   const isStopped = () => stack.services.some(row => row.Stopped);
   const toggle = button("Stop", () => (isStopped() ? startStack : stopStack)(name));
+  const restart = button("Restart", () => restartStack(name)), update = updateImagesButton(stack);
   const stopped = element("p", {className: "card banner", role: "status"});
   const controls = onlyIf(mayDeploy(name), () =>
-    [toggle, upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
+    [restart, update, toggle, upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
   let tab = null;
   async function refresh() {
     try { stack.story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
@@ -118,6 +131,7 @@ export function stackView(closed, name) {
       const names = new Set(stack.services.map(row => row.Name));
       stack.troubles = cluster.troubles.filter(item => item.problem?.Stack === name || item.services.some(service => names.has(service)));
       remove.hidden = toggle.hidden = !names.size;
+      restart.hidden = update.hidden = !names.size || isStopped();
       put(stopped, isStopped() ? "This stack is stopped." : "");
       put(toggle, isStopped() ? "Start" : "Stop");
       tab.show?.(stack);

@@ -9,6 +9,7 @@ import {isAdmin, mayDeploy, onlyIf} from "./rights.js";
 import {isTroubled, problemMood, serviceMood, stackAddress} from "./services.js";
 import {followRepository} from "./setup.js";
 import {deployLink} from "./stacks.js";
+import {removedStacks} from "./upkeep.js";
 
 export const storySeconds = 5;
 
@@ -61,7 +62,8 @@ export function stacksView(closed) {
     show();
   }, error => put(problem, `Cannot list the stacks' sources and addresses: ${error.message}`)));
   return {
-    parts: [heading("Stacks", ...onlyIf(isAdmin(), () => button("From git", followRepository)), ...deployLink()), list, problem],
+    parts: [heading("Stacks", ...onlyIf(isAdmin(), () => button("From git", followRepository)), ...deployLink()), list, problem,
+      removedStacks()],
     show(cluster) {
       ({services, inMaintenance} = cluster);
       show();
@@ -79,14 +81,6 @@ const rollBackStack = (name, revision, source, done) => act({
   cost: () => [...revision.subject ? [`The stack returns to the commit "${revision.subject}" by ${revision.committer}.`] : [],
     ...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
     ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),
-});
-
-export const removeStack = (name, services, source) => act({
-  title: `Remove stack ${name}`, verb: "Remove", path: "stack/remove", isHarmful: true,
-  same: () => command("stack", "rm", name), wish: () => ({name}), done: () => { location.hash = "#/stacks"; },
-  cost: () => `This removes ${count(services, "service")}, the stack's networks, secrets and configs, and its history. Volumes stay.`
-    + (isFollowed(source) && source.State !== "paused" ? " The next commit of its branch deploys it again." : ""),
-  waiting: () => "The tasks are stopping.",
 });
 
 function toggleFollowing(name, source, done) {

@@ -14,16 +14,39 @@ function backupsBeforeUpdate({Saved, Unsaved}) {
     + (Unsaved.length ? ` Neither x-backup nor a recovery kit protects ${Unsaved.join(", ")}.` : "");
 }
 
-// Services with the same image may share a migration, so they are updated together.
-function takeImage(stack, row, rows, backups, done) {
-  const services = rows.filter(other => other.CanUpdate && other.Image === row.Image).map(other => other.Name);
+function takeImages(stack, rows, backups, done) {
+  const services = rows.map(row => row.Name), images = [...new Set(rows.map(row => row.Image))];
+  const skips = [...new Set(rows.map(row => row.SkippedBecause).filter(Boolean))];
   act({
     title: `Update ${services.join(", ")}`, verb: "Update", path: "stack/update", done,
     same: () => command("stack", "update", stack.name, ...services), wish: () => ({name: stack.name, services}),
-    cost: () => `${backups}\nThe tasks are replaced with the newest ${row.Image}. If that fails, they are rolled back, `
+    cost: () => `${backups}\nThe tasks are replaced with the newest ${images.join(", ")}. If that fails, they are rolled back, `
       + "but a database that has already run on the new image keeps it. No rollback undoes changes of data."
-      + (row.SkippedBecause ? `\nAutomatic updates skip it: ${row.SkippedBecause}.` : ""),
+      + skips.map(reason => `\nAutomatic updates skip it: ${reason}.`).join(""),
   });
+}
+
+// Services with the same image may share a migration, so they are updated together.
+const takeImage = (stack, row, rows, backups, done) =>
+  takeImages(stack, rows.filter(other => other.CanUpdate && other.Image === row.Image), backups, done);
+
+// Asks the registries, and then offers all newer images.
+export function updateImagesButton(stack) {
+  const node = button("Update images", async () => {
+    if (node.ariaBusy === "true") return;
+    node.ariaBusy = "true";
+    try {
+      const found = await (await post("stack/outdated", {name: stack.name})).json();
+      const rows = found.Services.filter(row => row.CanUpdate && !row.Updating && !row.LeftOutBecause);
+      const others = found.Services.filter(row => !rows.includes(row) && (row.Error || row.NewerDigest))
+        .map(row => `${row.Name}: ${row.Error ?? row.LeftOutBecause ?? "see the tab Updates"}`);
+      if (others.length) say(others.join("\n"), "busy");
+      else if (!rows.length) say(`No tag of ${stack.name} has a newer image.`, "good");
+      if (rows.length) takeImages(stack, rows, backupsBeforeUpdate(found), stack.refresh);
+    } catch (error) { say(error.message); }
+    node.ariaBusy = "false";
+  });
+  return node;
 }
 
 const newerTags = row => [

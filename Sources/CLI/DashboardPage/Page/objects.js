@@ -1,8 +1,9 @@
 // The views of volumes, networks, secrets, configs and images, with the services that use them.
 import {act, dialog} from "./actions.js";
-import {box, button, command, commandLine, element, heading, link, put, say, table} from "./elements.js";
+import {box, button, command, commandLine, element, heading, link, put, rowButton, say, table} from "./elements.js";
 import {ask, changeSeconds, read} from "./requests.js";
 import {deploysAny, isAdmin, mayDeploy} from "./rights.js";
+import {tick} from "./upkeep.js";
 
 export const objectKinds = ["volumes", "networks", "secrets", "configs", "images"];
 
@@ -18,6 +19,24 @@ function createObject(kind, noun, done) {
       : "It cannot be changed afterwards.",
   });
 }
+
+const createNetwork = done => act({
+  title: "New network", verb: "Create", path: "upkeep/networks", done,
+  inputs: [["Name", element("input", {name: "name", required: true, spellcheck: false})],
+    ...isAdmin() ? [["Subnet (optional)", element("input", {name: "subnet", spellcheck: false, placeholder: "10.9.0.0/24"})]]
+      : [["Stack", element("input", {name: "stack", required: true, spellcheck: false})]],
+    tick("isInternal", "Internal: no way out of the cluster"), tick("isAttachable", "Plain containers may join it")],
+  same: ({name, stack, subnet, isInternal, isAttachable}) => command("network", "create",
+    ...isAdmin() ? [] : ["--label", `com.docker.stack.namespace=${stack || "STACK"}`], ...subnet ? ["--subnet", subnet] : [],
+    ...isInternal ? ["--internal"] : [], ...isAttachable ? ["--attachable"] : [], name || "NAME"),
+  cost: () => "It spans all nodes. A compose file joins it with external: true.",
+});
+
+const removeVolume = (item, node, done) => act({
+  title: `Delete volume ${item.name} on ${node}`, verb: "Delete", path: "upkeep/volumes/remove", done, isHarmful: true,
+  same: () => item.removal, wish: () => ({name: item.id}),
+  cost: () => "No service uses it now. Its data is deleted for good, and its backups stay.",
+});
 
 const removeObject = (kind, noun, item, done) => act({
   title: `Remove ${noun} ${item.name}`, verb: "Remove", path: `objects/${kind}/${item.id}/remove`, done, isHarmful: true,
@@ -42,7 +61,9 @@ export function objectsView(kind) {
     {title: "", isLong: true, text: item => item.problems.join("; "), mood: () => "bad"},
     {title: "", parts: item => !mayDeploy(item.cells[titles.indexOf("Stack")]) ? [] : [
       ...kind === "configs" ? [button("Show", () => showConfig(item).catch(error => say(error.message)))] : [],
-      ...item.removal ? [button("Remove", () => removeObject(kind, noun, item, refresh))] : []]},
+      ...!item.removal ? [] : kind === "volumes"
+        ? [rowButton("Delete", item.name, () => removeVolume(item, item.cells[titles.indexOf("Node")], refresh))]
+        : [button("Remove", () => removeObject(kind, noun, item, refresh))]]},
   ];
   async function refresh() {
     try {
@@ -55,7 +76,7 @@ export function objectsView(kind) {
   }
   // There is no timer, because the nodes measure their volumes for the list.
   refresh();
-  const creates = ["secrets", "configs"].includes(kind) && deploysAny()
-    ? [button(`New ${noun}`, () => createObject(kind, noun, refresh), "primary")] : [];
+  const creates = ["secrets", "configs", "networks"].includes(kind) && deploysAny()
+    ? [button(`New ${noun}`, () => kind === "networks" ? createNetwork(refresh) : createObject(kind, noun, refresh), "primary")] : [];
   return {parts: [heading(kind[0].toUpperCase() + kind.slice(1), button("Refresh", refresh), ...creates), place, gaps, line]};
 }

@@ -2,11 +2,11 @@
 import {act, dialog} from "./actions.js";
 import {box, button, clock, command, commandLine, element, put, rowButton, section, table} from "./elements.js";
 import {storySeconds} from "./history.js";
+import {changeRole, inviteUser} from "./invitation.js";
 import {cluster} from "./page.js";
 import {read, repeat} from "./requests.js";
 import {onlyIf, roleText} from "./rights.js";
 
-const wordsOf = text => text.split(/[\s,]+/).filter(Boolean);
 export const plainInput = (name, properties) => element("input", {name, spellcheck: false, autocapitalize: "off", ...properties});
 export const passwordInput = (name, autocomplete) => element("input", {name, type: "password", required: true, autocomplete});
 
@@ -26,35 +26,9 @@ function showLink(name, {secret, until, base, warnings}) {
 }
 
 // Asks, and then shows the link that the answer has.
-function actForLink(nameOf, refresh, options) {
+export function actForLink(nameOf, refresh, options) {
   let answer;
   act({...options, outcome(given) { answer = given; return [""]; }, done() { showLink(nameOf(), answer); refresh(); }});
-}
-
-function inviteUser(refresh) {
-  const name = plainInput("name", {required: true, autocomplete: "off"});
-  const stacks = plainInput("stacks", {required: true, placeholder: "shop, blog*"});
-  const role = element("select", {name: "role"},
-    ...[["deploy", "Deploys some stacks"], ["view", "Views some stacks"], ["admin", "Administrator"]]
-      .map(([value, text]) => element("option", {value}, text)));
-  const password = passwordAgain(false);
-  role.oninput = () => {
-    stacks.parentNode.hidden = stacks.disabled = role.value === "admin";
-    password.want(role.value === "admin");
-  };
-  const costs = {
-    deploy: "A deployer also reads the logs of these stacks, and enters their containers. * stands for any text. "
-      + "If a stack has a domain or publishes a port, also use “Allow a stack more” on this page, or they cannot deploy it.",
-    view: "A viewer sees no logs, variables or secrets. * stands for any text.",
-    admin: "An administrator may do everything, and so is root on every node.",
-  };
-  actForLink(() => name.value.trim(), refresh, {
-    title: "Invite a user", verb: "Invite", path: "people/add", inputs: [["Name", name], ["Role", role], ["Stacks", stacks], password.element],
-    cost: given => costs[given.role],
-    same: given => command("user", "add", given.name.trim() || "NAME",
-      ...given.role === "admin" ? ["--admin"] : wordsOf(given.stacks).flatMap(stack => [`--${given.role}`, stack]), "--browser"),
-    wish: given => ({name: given.name.trim(), [given.role]: given.role === "admin" || wordsOf(given.stacks), password: given.password}),
-  });
 }
 
 const resetLogin = ({Name, Admin, HasPassword}, refresh) => actForLink(() => Name, refresh, {
@@ -77,17 +51,20 @@ const loginText = user => [user.HasPassword && (user.HasSecondFactor ? "password
 export function usersSection(closed) {
   const problem = element("p", {className: "bad"});
   const isOwn = user => cluster.caller.IsUser && user.Name === cluster.caller.Name;
+  let users = [];
   const list = table([
     {title: "Name", isLong: true, text: user => user.Name, mood: () => "name"},
     {title: "Role", isLong: true, text: roleText}, {title: "Login", isLong: true, text: loginText},
     {title: "Expires", text: user => user.ExpiresAt && new Date(user.ExpiresAt).toLocaleDateString()},
     {title: "", parts: user => onlyIf(!isOwn(user), () => [
+      rowButton("Change the role", `of ${user.Name}`, () => changeRole(users.find(other => other.Name === user.Name), refresh)),
       rowButton(user.HasPassword ? "Reset" : "New link", user.Name, () => resetLogin(user, refresh)),
       rowButton("Remove", user.Name, () => removeUser(user, refresh))])},
   ], "The cluster has no users yet.");
   list.hidden = true;
   async function refresh() {
-    try { list.show(await read("people")); } catch (error) { return put(problem, error.message); }
+    try { users = await read("people"); } catch (error) { return put(problem, error.message); }
+    list.show(users);
     put(problem, "");
     list.hidden = false;
   }

@@ -102,7 +102,6 @@ import Testing
         #expect(confirmed == .stackAction("shop", .rollBack(to: 2, allowsLoss: true)))
         #expect(
             route("rollback", #"{"name":"shop","revision":0}"#) == nil && route("rollback", #"{"name":"shop"}"#) == nil)
-        #expect(route("remove", #"{"name":"shop"}"#) == .stackAction("shop", .remove))
         #expect(route("remove", #"{"name":""}"#) == nil)
         #expect(route("approve", #"{"name":"shop","commit":"abc"}"#) == .stackAction("shop", .approve(commit: "abc")))
         #expect(route("approve", #"{"name":"shop"}"#) == nil && route("cancel", #"{"name":"shop"}"#) == nil)

@@ -80,7 +80,7 @@ import Testing
         let objects = DashboardObjects(volumes: list, services: [], now: .zero)
         #expect(objects.items.map(\.id) == ["1/logs", "2/data"] && objects.gaps == list.Warnings)
         #expect(objects.items[1].cells == ["n2", "5kB", "", ""] && objects.items[1].problems == volume.Problems)
-        #expect(objects.items.allSatisfy { $0.removal == nil })
+        #expect(objects.items.map(\.removal) == ["swarmctl volume rm n1/logs", "swarmctl volume rm n2/data"])
     }
 
     @Test func `A volume names the plain containers that use it`() {
@@ -89,6 +89,7 @@ import Testing
         var list = Docker.ClusterVolumeList()
         list.Volumes = [volume]
         #expect(DashboardObjects(volumes: list, services: [], now: .zero).items.map(\.containers) == [["backup"]])
+        #expect(DashboardObjects(volumes: list, services: [], now: .zero).items.map(\.removal) == [nil])
     }
 
     @Test func `A service's settings are grouped, with the names of its networks`() throws {
