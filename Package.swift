@@ -87,7 +87,7 @@ let subjects: KeyValuePairs<String, [String]> = [
         "ClusterModel", "NodeExchange", "SettingParsers", "Consensus", "ClusterMessages", "DurableLog", "ClusterState",
         "LoopCore", "Placing", "Orchestration", "ManagerCore", "Access", "Deploying", "Recovering",
     ],
-    "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema"],
+    "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema", "OpenID"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
     "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
@@ -160,6 +160,7 @@ let argumentParser = product("ArgumentParser", of: "swift-argument-parser")
 let asn1 = product("SwiftASN1", of: "swift-asn1")
 let asyncHTTPClient = product("AsyncHTTPClient", of: "async-http-client")
 let crypto = product("Crypto", of: "swift-crypto")
+let cryptoExtras = product("CryptoExtras", of: "swift-crypto")
 let deques = product("DequeModule", of: "swift-collections")
 let grpc = product("GRPCCore", of: "grpc-swift-2")
 let grpcProtobuf = product("GRPCProtobuf", of: "grpc-swift-protobuf")
@@ -348,6 +349,8 @@ let drivers: [Target] = [
             nioCore, nioHTTP1, nioPosix,
         ]),
     module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema", "SourceSchema"], for: .none),
+    module("OpenID", ["Primitives", "ClusterModel", "DockerSchema", "AccessSchema", crypto, cryptoExtras], for: .none),
+    tests("OpenID", ["Primitives", "ClusterModel", "DockerSchema", "AccessSchema", crypto, cryptoExtras]),
     module(
         "Following",
         [
@@ -470,7 +473,8 @@ let drivers: [Target] = [
         "UserAPI",
         [
             "Primitives", "ClusterModel", "CSodium", "Sealing", "ClusterState", "Access", "DockerSchema", "LinuxSystem",
-            "AccessSchema", "EnginePorts", "EngineCore", asn1, crypto, httpTypes, hummingbird, nioCore, nioSSL, x509,
+            "AccessSchema", "OpenID", "EnginePorts", "EngineCore", asn1, crypto, httpTypes, hummingbird, nioCore,
+            nioSSL, x509,
         ], for: .none),
     module(
         "ClusterAPI",
@@ -709,7 +713,8 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Following", "Updating", "Problems", "Recovering", "ACME", asyncHTTPClient, nioHTTP1, nioSSL, "Access",
+            "Following", "Updating", "Problems", "Recovering", "ACME", "OpenID", "UserAPI", asyncHTTPClient, nioHTTP1,
+            nioSSL, "Access",
             "AccessSchema", "SourceSchema", "Primitives", "ClusterModel", "NodeExchange", "SettingParsers",
             "ClusterMessages", "ClusterState", "Placing", "Consensus", "DurableLog", "Orchestration", "AgentCore",
             "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles", "WorkerNode",
