@@ -9,7 +9,7 @@ public import ImageAPI
 public import MonitorAPI
 import NodeAPI
 public import Problems
-import UserAPI
+public import UserAPI
 
 /// The whole API for one caller. It gives each part the ports that the part uses, and keeps what the server needs to
 /// admit, count and forward requests.
@@ -66,7 +66,7 @@ public struct EngineAPI: EnginePart {
         remote: (any RemoteContainerPort)? = nil, builds: any BuildPort, metrics: (any MetricsPort)? = nil,
         registry: any RegistryPort, clusterVolumes: (any ClusterVolumePort)? = nil, backups: (any BackupPort)? = nil,
         kitRestore: (any KitRestorePort)? = nil, notifications: (any NotificationPort)? = nil,
-        imageChecks: (any ImageCheckPort)? = nil,
+        imageChecks: (any ImageCheckPort)? = nil, identityProvider: (any ProviderPort)? = nil,
         tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)? = nil,
         doorRival: @escaping @Sendable (UInt16) async -> String? = { _ in nil },
         dashboardFault: @escaping @Sendable (ServedDashboard) -> String? = { _ in nil },
@@ -96,7 +96,7 @@ public struct EngineAPI: EnginePart {
                 kitRestore: kitRestore, imageChecks: imageChecks, notifications: notifications,
                 tryDNSProvider: tryDNSProvider, doorRival: doorRival, dashboardFault: dashboardFault, check: check),
             user: UserAPI(
-                context, appliedTables: appliedTables, userListeners: userListeners,
+                context, appliedTables: appliedTables, userListeners: userListeners, provider: identityProvider,
                 revokeConnections: { [users] in users.revoke() }))
     }
 }

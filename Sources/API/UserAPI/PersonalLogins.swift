@@ -87,6 +87,10 @@ extension UserAPI {
 
     /// Checks the caller's own password, and then changes it, the second factor or the recovery codes.
     func changeLogin(_ change: AccessJSON.LoginChange) async throws -> AccessJSON.ChangedLogin {
+        if let grant, let user = try await managerTables().users[grant.user], user.provider != nil {
+            try confirm(change, ofProviderUser: user)
+            return AccessJSON.ChangedLogin()
+        }
         guard let grant, let login = try await managerTables().users[grant.user]?.login else {
             throw Failure(
                 .failedPrecondition,

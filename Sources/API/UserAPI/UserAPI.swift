@@ -10,14 +10,17 @@ public struct UserAPI: EnginePart {
     /// Closes the connections of users whose grants no longer hold.
     let revokeConnections: @Sendable () -> Void
     let passwords = PasswordChecks()
+    let providerCalls: ProviderCalls
 
     package init(
         _ context: CallerContext, appliedTables: @escaping @Sendable () -> ClusterTables?,
-        userListeners: (any UserListening)?, revokeConnections: @escaping @Sendable () -> Void
+        userListeners: (any UserListening)?, provider: (any ProviderPort)?,
+        revokeConnections: @escaping @Sendable () -> Void
     ) {
         self.context = context
         self.appliedTables = appliedTables
         self.userListeners = userListeners
+        providerCalls = ProviderCalls(provider)
         self.revokeConnections = revokeConnections
     }
 }

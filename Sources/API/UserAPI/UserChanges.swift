@@ -142,6 +142,8 @@ extension AccessJSON.User {
         }
         if let end = user.invitation?.expiresAt, now < end { InvitedUntil = end.rfc3339 }
         if let end = user.link?.expiresAt, now < end { LinkUntil = end.rfc3339 }
+        if let end = user.provider?.invitation?.expiresAt, now < end { LinkUntil = end.rfc3339 }
+        Provider = user.provider.map(AccessJSON.ProviderUser.init)
         if user.login != nil { HasPassword = true }
         if user.login?.hasFactor == true { HasSecondFactor = true }
     }

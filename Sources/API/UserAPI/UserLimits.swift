@@ -42,10 +42,22 @@ package enum UserLimits {
     /// A recovery code has this many groups of four digits.
     static let recoveryGroups = 4
 
+    /// Removed people whom single sign-on keeps out.
+    static let blockedPeople: Int = 5000
+    /// Users whose rights one write changes. A transaction also has to hold their records for the audit log.
+    static let usersPerWrite: Int = 50
+    /// Steps of logins that wait for the OpenID Connect provider at one manager.
+    static let providerSteps: Int = 32
+    /// Time for which logins share the provider's description, so that strangers cannot cause a request each.
+    static let discoveryValidity: Duration = .seconds(5)
+    /// Age up to which a login through the provider counts like a password that is entered once more.
+    static let recentLogin: Duration = .seconds(600)
+
     /// The TLS handshake, the whole of an enrolment, or the request at the login socket.
     package static let identificationTimeout = Duration.seconds(30)
     package static let unidentifiedConnections = 512
-    package static let loginRequestBytes = 4 << 10
+    /// A provider's code can have some kilobytes.
+    package static let loginRequestBytes = 16 << 10
 
     /// Interval at which silent connections are compared with the state and the clock.
     package static let revocationInterval = Duration.milliseconds(100)

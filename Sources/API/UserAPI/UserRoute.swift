@@ -40,7 +40,7 @@ package enum UserRoute: SubjectRoute {
             try await api.write { tables in
                 let user = try tables.existingUser(name)
                 try api.checkOwnGrant(ifUser: user.id, becomes: nil)
-                return [.delete(.user(user.id), version: user.meta.version)]
+                return [.delete(.user(user.id), version: user.meta.version)] + (try tables.blocking(user))
             }
             await api.followUsers()
             return Reply.empty(.noContent)
@@ -74,6 +74,7 @@ package enum CallerRoute: SubjectRoute {
             }
             if let grant = api.grant, let user = try await api.managerTables().users[grant.user] {
                 let shown = AccessJSON.User(user, at: api.cluster.now())
+                if user.provider != nil { identity.IsByProvider = true }
                 identity.ExpiresAt = shown.ExpiresAt
                 (identity.HasPassword, identity.HasSecondFactor) = (shown.HasPassword, shown.HasSecondFactor)
                 if let login = user.login, login.hasFactor {
@@ -105,13 +106,13 @@ extension ClusterTables {
 
 extension UserAPI {
     /// Ends connections and opens or closes listeners at once, instead of at their next interval.
-    fileprivate func followUsers() async {
+    func followUsers() async {
         revokeConnections()
         await userListeners?.follow()
     }
 
     /// Refuses a change that would end the connection that requests it.
-    fileprivate func checkOwnGrant(ifUser id: UserID, becomes user: User?) throws(Failure) {
+    func checkOwnGrant(ifUser id: UserID, becomes user: User?) throws(Failure) {
         guard let grant, grant.user == id, (try? grant.check(user, at: cluster.now())) == nil else { return }
         throw Failure(
             .failedPrecondition,
@@ -135,8 +136,10 @@ extension UserAPI {
         let secret = UserSecret.fresh(bytes: Invitation.secretBytes)
         let link = change.LinkForSeconds.map { (seconds: $0, secret: UserSecret.fresh(bytes: Invitation.secretBytes)) }
         var invitation: Invitation?
+        var providerLink: String?
         try await write { tables in
             var user = isNew ? try newUser(name, in: tables) : try tables.existingUser(name)
+            providerLink = try user.applyToProviderAccount(change, secret: secret, in: tables, at: cluster.now())
             try user.apply(change, invitation: UserSecret.digest(of: secret.utf8), in: tables, at: cluster.now())
             if let link {
                 try user.setLink(UserSecret.digest(of: link.secret.utf8), for: link.seconds, at: cluster.now())
@@ -163,6 +166,10 @@ extension UserAPI {
             answer.Warnings += Demands.warnings(ofPatterns: change.AddDeploy ?? [], of: name, stack: stack.name)
         }
         (answer.Invitation, answer.LinkSecret) = (invitation?.description, link?.secret)
+        answer.ProviderLink = providerLink
+        if providerLink != nil {
+            audit.add([AuditRecord(caller, "user invite", name, stack: nil, detail: "link for single sign-on")])
+        }
         if isInviting, let problem = await userListeners?.problem { answer.Warnings.append(problem) }
         return answer
     }

@@ -101,7 +101,7 @@ public actor Daemon {
             metrics: readings,
             registry: RegistryAdapter(images: machine.images), clusterVolumes: ClusterVolumeAdapter(daemon: self),
             backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
-            notifications: NotificationSender(), imageChecks: imageChecker,
+            notifications: NotificationSender(), imageChecks: imageChecker, identityProvider: ProviderAdapter(),
             tryDNSProvider: { try await $0.tryDNSProvider() },
             doorRival: { [machine] in dashboard.serves(at: $0) ? nil : await machine.doorRival(at: $0) },
             dashboardFault: { dashboard.fault(of: $0) },

@@ -178,6 +178,10 @@ extension UserRoute: ServedRoute {
     }
 }
 
+extension ProviderRoute: ServedRoute {
+    var access: RouteAccess { .admin }
+}
+
 extension CallerRoute: ServedRoute {
     var access: RouteAccess {
         switch self {

@@ -41,6 +41,7 @@ enum Route: Sendable {
             ObjectRoute<ClusterModel.Node>.self, RemovalRoute<ClusterModel.Node>.self,
             UpdateRoute<ClusterModel.Node>.self, NodeObjectRoute.self,
         ],
+        "oidc": [ProviderRoute.self],
         "plugins": [SystemRoute.self],
         "receivers": [ReceiverRoute.self],
         "registries": [RegistryRoute.self],

@@ -97,6 +97,11 @@ final class LoginSocket: Sendable {
         let request = try DockerJSON.decode(AccessJSON.LoginRequest.self, from: line)
         let address = request.Origin.flatMap { IPAddress($0) }?.description ?? "local, uid \(peer.uid)"
         let origin = address + (request.SSHKey == nil ? " (dashboard)" : " (ssh)")
+        if let step = request.Provider, step.Step != .finish {
+            var answer = AccessJSON.LoginAnswer()
+            answer.Provider = try await api.userAPI.offer(for: step, at: address)
+            return try await LoginSocket.send(answer, to: output)
+        }
         let (grant, browser) = try await identify(request, peer, address, origin)
         if request.IsQuery == true || request.IsLogout == true {
             return try await LoginSocket.send(.init(User: grant.name), to: output)
@@ -142,6 +147,15 @@ final class LoginSocket: Sendable {
     private func identify(
         _ request: AccessJSON.LoginRequest, _ peer: LocalPeer, _ address: String, _ origin: String
     ) async throws -> (Grant, String?) {
+        if let step = request.Provider {
+            do {
+                return (try await api.userAPI.logIn(by: step, request, at: address, from: origin), nil)
+            } catch let failure as Failure where failure.code == .permissionDenied {
+                // The provider has vouched for this person, so strangers cannot fill the log.
+                logger.warning("no single sign-on from \(origin): \(failure)")
+                throw failure
+            }
+        }
         let isQuery = request.IsQuery == true
         switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Link, request.Name) {
         case (let key?, nil, nil):

@@ -107,7 +107,9 @@ public actor UserListeners: UserListening {
 
     /// - Returns: the authority only if a user needs TLS.
     private func needs(of api: EngineAPI) -> (hasUsers: Bool, authority: UserAuthority?) {
-        guard !hasEnded, let tables = api.users.applied(), tables.users.count > 0 else { return (false, nil) }
+        guard !hasEnded, let tables = api.users.applied(),
+            tables.users.count > 0 || tables.cluster?.identityProvider != nil
+        else { return (false, nil) }
         var usesTLS = false
         let now = api.cluster.now()
         tables.users.forEachUnordered { usesTLS = usesTLS || $0.usesTLS(at: now) }

@@ -20,21 +20,14 @@ struct NotificationSender: NotificationPort {
 
     func send(_ notification: NotificationRequest) async -> NotificationOutcome {
         if let envelope = notification.envelope { return await MailSender(envelope).send(notification.body ?? []) }
-        var configuration = HTTPClient.Configuration(redirectConfiguration: .disallow)
-        configuration.connectionPool.retryConnectionEstablishment = false
-        let proxies = try? ProxySettings(environment: { getenv($0).map { String(cString: $0) } })
-        if let proxy = proxies?.server(for: notification.url) {
-            configuration.proxy = .server(
-                host: proxy.host, port: proxy.port,
-                authorization: proxy.account.map { .basic(username: $0.username, password: $0.password) })
-        }
         var request = HTTPClientRequest(url: notification.url)
         for (name, value) in notification.headers { request.headers.add(name: name, value: value) }
         if let body = notification.body {
             request.method = .POST
             request.body = .bytes(ByteBuffer(bytes: body))
         }
-        let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
+        let client = HTTPClient(
+            eventLoopGroupProvider: .singleton, configuration: Self.configuration(for: notification.url))
         let outcome: NotificationOutcome
         do {
             let response = try await client.execute(request, timeout: .seconds(Self.timeoutSeconds))
@@ -42,6 +35,19 @@ struct NotificationSender: NotificationPort {
         } catch { outcome = .failed(reason: Self.reason(for: error), retryAfter: nil) }
         try? await client.shutdown().get()
         return outcome
+    }
+
+    /// Follows no redirects, and does not retry a connection.
+    static func configuration(for url: String) -> HTTPClient.Configuration {
+        var configuration = HTTPClient.Configuration(redirectConfiguration: .disallow)
+        configuration.connectionPool.retryConnectionEstablishment = false
+        let proxies = try? ProxySettings(environment: { getenv($0).map { String(cString: $0) } })
+        if let proxy = proxies?.server(for: url) {
+            configuration.proxy = .server(
+                host: proxy.host, port: proxy.port,
+                authorization: proxy.account.map { .basic(username: $0.username, password: $0.password) })
+        }
+        return configuration
     }
 
     private static func outcome(of response: HTTPClientResponse, refusalBytes: Int) async -> NotificationOutcome {
@@ -77,7 +83,7 @@ struct NotificationSender: NotificationPort {
     }
 
     /// The libraries' own descriptions may name the host, which is the secret of some webhooks.
-    private static func reason(for error: any Error) -> String {
+    static func reason(for error: any Error) -> String {
         let timeouts: [HTTPClientError] = [.deadlineExceeded, .connectTimeout, .readTimeout, .tlsHandshakeTimeout]
         switch error {
         case is IOError, ChannelError.connectTimeout: return ConnectionFault(error).description

@@ -81,6 +81,7 @@ import Testing
     ]
     static let forAdmin = [
         "GET /receivers", "POST /receivers", "POST /receivers/ops/check", "DELETE /receivers/ops",
+        "GET /oidc", "POST /oidc", "DELETE /oidc", "POST /oidc/check", "DELETE /oidc/blocked/ann",
         "GET /users", "GET /users/ann", "DELETE /users/ann", "POST /users/ann/create", "POST /users/ann/update",
         "PUT /stacks/shop/source", "DELETE /stacks/shop/source", "POST /stacks/shop/policy",
         "DELETE /stacks/shop/policy", "POST /swarm/init", "POST /swarm/join", "POST /swarm/leave", "POST /swarm/update",
