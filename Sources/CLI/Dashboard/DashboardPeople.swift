@@ -18,6 +18,8 @@ enum DashboardPeople: Hashable {
         var password: String?
         /// Whether the page goes on with ``DashboardRoles/admit(_:)``.
         var admits: Bool?
+        /// Whether the user logs in through the OpenID Connect provider.
+        var oidc: Bool?
     }
 
     private struct Account: Codable {
@@ -28,6 +30,8 @@ enum DashboardPeople: Hashable {
 
     private struct Link: Codable {
         var secret: String?
+        /// The whole link, in place of a secret, for a user of the provider.
+        var url: String?
         var until: String?
         /// Nil unless the dashboard is enabled.
         var base: String?
@@ -55,19 +59,19 @@ enum DashboardPeople: Hashable {
         case .list: return try .json(try await engine.get(["users"], as: [AccessJSON.User].self))
         case .account:
             let identity = try await engine.get(["whoami"], as: AccessJSON.Identity.self)
-            let asksPassword = seat.session != nil
+            let asksPassword = seat.session != nil && identity.IsByProvider != true
             return try .json(Account(identity: identity, asksPassword: asksPassword))
         case .add(let wish):
             if wish.admin == true { try await seat.recheck(wish.password ?? "") }
             (change.Admin, change.AddDeploy, change.AddView) = (wish.admin, wish.deploy, wish.view)
             let unprepared: [String] = wish.admits == true ? [] : wish.deploy ?? []
-            return try await DashboardPeople.invite(wish.name, change, "create", engine, unprepared: unprepared)
+            return try await DashboardPeople.invite(wish, change, "create", engine, unprepared: unprepared)
         case .reset(let wish):
             if try await engine.get(["users", wish.name], as: AccessJSON.User.self).Admin {
                 try await seat.recheck(wish.password ?? "")
             }
             change.RemoveLogin = true
-            return try await DashboardPeople.invite(wish.name, change, "update", engine)
+            return try await DashboardPeople.invite(wish, change, "update", engine)
         case .remove(let name): try await engine.send("DELETE", ["users", name])
         case .sessions: return try .json(try await engine.get(["whoami", "sessions"], as: [AccessJSON.Session].self))
         case .endSession(let id): try await engine.send("DELETE", ["whoami", "sessions", id])
@@ -77,16 +81,22 @@ enum DashboardPeople: Hashable {
 
     /// - Parameter unprepared: the patterns of the stacks whose open steps are among the warnings.
     private static func invite(
-        _ name: String, _ change: AccessJSON.UserChange, _ verb: String, _ engine: EngineClient,
+        _ wish: Wish, _ change: AccessJSON.UserChange, _ verb: String, _ engine: EngineClient,
         unprepared: [String] = []
     ) async throws -> DashboardAnswer {
         var change = change
-        change.LinkForSeconds = AccessJSON.UserChange.usualSeconds
+        if wish.oidc == true {
+            change.ProviderLinkForSeconds = AccessJSON.UserChange.usualSeconds
+        } else {
+            change.LinkForSeconds = AccessJSON.UserChange.usualSeconds
+        }
         let base = try await engine.dashboardURL()
-        let answer = try await engine.changeUser(name, change, verb)
-        let steps: [String] = await StackAdmission.openSteps(for: name, deploying: unprepared, engine)
+        let answer = try await engine.changeUser(wish.name, change, verb)
+        let steps: [String] = await StackAdmission.openSteps(for: wish.name, deploying: unprepared, engine)
         return try .json(
-            Link(secret: answer.LinkSecret, until: answer.User.LinkUntil, base: base, warnings: answer.Warnings + steps)
+            Link(
+                secret: answer.LinkSecret, url: answer.ProviderLink, until: answer.User.LinkUntil, base: base,
+                warnings: answer.Warnings + steps)
         )
     }
 }

@@ -31,8 +31,8 @@ enum DashboardRoute: Hashable {
     case changeLogin(AccessJSON.LoginChange)
     /// The user of a one-time link, and the choice of a password with it.
     case greet(link: String), welcome(link: String, password: String)
-    /// Which logins the page offers.
-    case logins
+    /// A step of a login through the OpenID Connect provider, and the settings of that.
+    case signOn(AccessJSON.ProviderStep), provider(DashboardSignOn)
 
     private struct Login: Codable {
         var password: String?
@@ -75,6 +75,7 @@ enum DashboardRoute: Hashable {
             case (_, "people"): DashboardPeople(method, rest, query, body).map { .people($0) }
             case (_, "upkeep"): DashboardUpkeep(method, rest, query, body).map { .upkeep($0) }
             case (_, "roles"): DashboardRoles(method, rest, query, body).map { .roles($0) }
+            case (_, "provider"): DashboardSignOn(method, rest, body).map { .provider($0) }
             case (_, "setup"): DashboardSetup(method, rest, query, body).map { .setup($0) }
             case (_, "editor"): DashboardEditor(method, rest, query, body).map { .editor($0) }
             case (_, "apps"): DashboardApps(method, rest, query, body).map { .apps($0) }
@@ -92,7 +93,6 @@ enum DashboardRoute: Hashable {
     private static func reading(_ words: [String], _ query: DashboardQuery) -> DashboardRoute? {
         switch (words.count, words[0], words[words.count - 1]) {
         case (1, "cluster", _): return .cluster
-        case (1, "login", _): return .logins
         case (1, "tasks", _): return .tasks
         case (1, "events", _): return .events(since: query["since"])
         case (1, "curves", _):
@@ -126,6 +126,7 @@ enum DashboardRoute: Hashable {
     private static func posting(_ words: [String], _ body: [UInt8]) -> DashboardRoute? {
         switch words {
         case ["login"]: (try? DockerJSON.decode(Login.self, from: body))?.route
+        case ["oidc"]: (try? DockerJSON.decode(AccessJSON.ProviderStep.self, from: body)).map { .signOn($0) }
         case ["logout"]: .logOut
         case ["backups"]: (try? DockerJSON.decode(DashboardBackup.self, from: body)).map { .backUp($0) }
         case ["restore"]: (try? DockerJSON.decode(DashboardRestore.self, from: body)).map { .restore($0) }
@@ -161,7 +162,7 @@ enum DashboardRoute: Hashable {
     var wish: DashboardCaller.Wish {
         switch self {
         case .file: .file
-        case .logOut, .logInAs, .greet, .welcome, .logins: .login
+        case .logOut, .logInAs, .greet, .welcome, .signOn: .login
         case .shell: .shell
         default: .cluster
         }

@@ -138,7 +138,7 @@ package final class DashboardServer: Sendable {
             switch route {
             case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
             case .logOut: return await logOut(caller)
-            case .logins: return try .json([String: String]())
+            case .signOn(let step): return try await answer(step, of: caller)
             case .logInAs(let name, let password, let code, let stays):
                 let browser = access.withLock { $0.knownBrowser(of: caller) }
                 return try await logIn(
@@ -174,7 +174,7 @@ package final class DashboardServer: Sendable {
     ) async throws -> DashboardAnswer {
         let (engine, look) = (seat.engine, seat.look)
         switch route {
-        case .file, .logOut, .logInAs, .greet, .welcome, .logins:
+        case .file, .logOut, .logInAs, .greet, .welcome, .signOn:
             preconditionFailure("\(route.wish) needs no session")
         case .cluster:
             var picture = try await look.picture()
@@ -224,6 +224,7 @@ package final class DashboardServer: Sendable {
         case .people(let request): return try await request.answer(at: seat)
         case .upkeep(let request): return try await request.answer(at: seat)
         case .roles(let request): return try await request.answer(at: seat)
+        case .provider(let request): return try await request.answer(at: seat)
         case .setup(let request): return try await request.answer(at: seat)
         case .editor(let request): return try await request.answer(at: seat)
         case .apps(let request): return try await request.answer(at: seat)

@@ -16,7 +16,9 @@ package struct DashboardCommand: AsyncParsableCommand {
               swarmctl dashboard                                   # until you end it
               swarmctl dashboard --listen 127.0.0.1:8000
             """,
-        subcommands: [DashboardOpen.self, DashboardEnable.self, DashboardDisable.self, DashboardServe.self],
+        subcommands: [
+            DashboardOpen.self, DashboardEnable.self, DashboardDisable.self, SignOnCommand.self, DashboardServe.self,
+        ],
         defaultSubcommand: DashboardOpen.self)
 
     package init() {}

@@ -142,7 +142,8 @@ export function accountView(closed) {
     known.show([["Name", own.Name], ["Role", roleText(own)], ["Expires", own.ExpiresAt && new Date(own.ExpiresAt).toLocaleString()],
       ["Second factor", own.HasPassword && (own.HasSecondFactor ? "on" : "off")],
       ["Recovery codes", own.HasSecondFactor && `${own.RecoveryCodes} left`]]);
-    put(note, own.HasPassword ? "" : own.IsUser ? "You have no password. An administrator can give you a link that sets one."
+    put(note, own.HasPassword ? "" : own.IsByProvider ? "You log in through single sign-on, so your provider has your password."
+      : own.IsUser ? "You have no password. An administrator can give you a link that sets one."
       : "This login is no user's. Invite yourself in the settings, to get a password of your own.");
     const buttons = onlyIf(own.HasPassword, () => [button("Change your password", () => changePassword(own.HasSecondFactor, refresh)),
       ...own.HasSecondFactor

@@ -86,7 +86,8 @@ function roleFields(user = {Admin: false, Deploy: [], View: []}) {
   return {inputs: [["Role", role], ["Stacks", stacks], ["Stacks that they only view (optional)", viewed], password.element, steps.part], rights, steps, begin};
 }
 
-export function inviteUser(refresh) {
+// With `oidc`, the user logs in through the provider.
+export function inviteUser(refresh, oidc) {
   const name = plainInput("name", {required: true, autocomplete: "off"}), {inputs, rights, steps, begin} = roleFields();
   let sent;
   actForLink(() => name.value.trim(), () => { refresh(); steps.carryOut(name.value.trim(), rights(sent).deploy, sent); }, {
@@ -94,11 +95,11 @@ export function inviteUser(refresh) {
     same(given) {
       const {admin, deploy, view} = rights(given);
       return command("user", "add", given.name.trim() || "NAME", ...admin ? ["--admin"] : [], ...optionsOf("--deploy", deploy),
-        ...optionsOf("--view", view), "--browser") + steps.same(given);
+        ...optionsOf("--view", view), oidc ? "--oidc" : "--browser") + steps.same(given);
     },
     wish(given) {
       sent = given;
-      return {name: given.name.trim(), ...rights(given), password: given.password, admits: true};
+      return {name: given.name.trim(), ...rights(given), password: given.password, admits: true, oidc};
     },
   });
   begin();

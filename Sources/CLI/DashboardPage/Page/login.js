@@ -1,6 +1,7 @@
 // The forms that log in: with a password, or by choosing a password at a one-time link.
 import {get, link, put, say} from "./elements.js";
 import {cluster, look, summarize, view} from "./page.js";
+import {offerProvider} from "./provider.js";
 import {ask, post} from "./requests.js";
 
 const needsCode = 428;
@@ -15,6 +16,7 @@ export function askPassword() {
   summarize("", "");
   get("login").hidden = false;
   get("login").user.focus();
+  offerProvider(get("provider")).catch(error => put(get("login-problem"), error.message));
 }
 
 export async function greet() {

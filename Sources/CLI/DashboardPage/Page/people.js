@@ -10,18 +10,18 @@ import {onlyIf, roleText} from "./rights.js";
 export const plainInput = (name, properties) => element("input", {name, spellcheck: false, autocapitalize: "off", ...properties});
 export const passwordInput = (name, autocomplete) => element("input", {name, type: "password", required: true, autocomplete});
 
-function showLink(name, {secret, until, base, warnings}) {
+function showLink(name, {secret, url, until, base, warnings}) {
   // The address that has led here is the best one, unless it works only on this machine or in this browser.
   const isShared = cluster.hasLogin && !/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
-  const value = `${!isShared && base || location.origin}/#welcome=${secret}`;
-  if (!isShared && !base) warnings.push("Others cannot open this address. Run `swarmctl dashboard enable`, and make a new link.");
+  const value = url ?? `${!isShared && base || location.origin}/#welcome=${secret}`;
+  if (!url && !isShared && !base) warnings.push("Others cannot open this address. Run `swarmctl dashboard enable`, and make a new link.");
   const input = plainInput("link", {readOnly: true, value, onfocus: () => input.select()});
   const copy = button("Copy", () => navigator.clipboard.writeText(input.value).then(() => put(copy, "Copied"), () => input.focus()));
   copy.hidden = !navigator.clipboard;
   const node = dialog(`The link for ${name}`, "", element("form", {method: "dialog"},
     element("label", {}, "Send it in private", input),
-    element("p", {className: "cost"}, `Whoever opens it chooses the password. It works once, until ${clock(until, {timeStyle: "short"})}, `
-      + "and is not shown again."),
+    element("p", {className: "cost"}, `Whoever opens it ${url ? "becomes this user with their own account" : "chooses the password"}. `
+      + `It works once, until ${clock(until, {timeStyle: "short"})}, and is not shown again.`),
     element("p", {className: "busy cost"}, warnings.join("\n")), box("controls", copy, button("Done", () => node.close(), "primary"))));
 }
 
@@ -39,14 +39,22 @@ const resetLogin = ({Name, Admin, HasPassword}, refresh) => actForLink(() => Nam
     + "You get a link that sets a password, and an earlier link ends.",
 });
 
-const removeUser = ({Name}, refresh) => act({
+const inviteAgain = ({Name, Admin}, refresh) => actForLink(() => Name, refresh, {
+  title: `New link for ${Name}`, verb: "Make the link", path: "people/reset", isHarmful: true,
+  same: () => command("user", "invite", Name, "--oidc"), inputs: onlyIf(Admin, () => [passwordAgain().element]),
+  wish: ({password}) => ({name: Name, password, oidc: true}),
+  cost: () => "The user's sessions and an earlier link end. The account that logs in with the new link becomes this user.",
+});
+
+const removeUser = ({Name, Provider}, refresh) => act({
   title: `Remove ${Name}`, verb: "Remove", path: "people/remove", isHarmful: true, done: refresh,
   same: () => command("user", "rm", Name), wish: () => ({name: Name}),
-  cost: () => "The user's sessions and connections end. Their stacks keep running.",
+  cost: () => "The user's sessions and connections end. Their stacks keep running."
+    + (Provider?.Subject ? " Their account at the provider is blocked here." : ""),
 });
 
 const loginText = user => [user.HasPassword && (user.HasSecondFactor ? "password and code" : "password"),
-  user.Keys.length && "keys", (user.LinkUntil || user.InvitedUntil) && "invited"].filter(Boolean).join(", ") || "none";
+  user.Provider?.Subject && "single sign-on", user.Keys.length && "keys", (user.LinkUntil || user.InvitedUntil) && "invited"].filter(Boolean).join(", ") || "none";
 
 export function usersSection(closed) {
   const problem = element("p", {className: "bad"});
@@ -57,8 +65,9 @@ export function usersSection(closed) {
     {title: "Role", isLong: true, text: roleText}, {title: "Login", isLong: true, text: loginText},
     {title: "Expires", text: user => user.ExpiresAt && new Date(user.ExpiresAt).toLocaleDateString()},
     {title: "", parts: user => onlyIf(!isOwn(user), () => [
-      rowButton("Change the role", `of ${user.Name}`, () => changeRole(users.find(other => other.Name === user.Name), refresh)),
-      rowButton(user.HasPassword ? "Reset" : "New link", user.Name, () => resetLogin(user, refresh)),
+      ...onlyIf(user.Provider?.IsInvited ?? true, () => [
+        rowButton("Change the role", `of ${user.Name}`, () => changeRole(users.find(other => other.Name === user.Name), refresh)),
+        rowButton(user.HasPassword ? "Reset" : "New link", user.Name, () => (user.Provider ? inviteAgain : resetLogin)(user, refresh))]),
       rowButton("Remove", user.Name, () => removeUser(user, refresh))])},
   ], "The cluster has no users yet.");
   list.hidden = true;

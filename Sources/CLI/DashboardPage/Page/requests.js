@@ -24,7 +24,7 @@ export async function ask(path, options = {}, seconds = answerSeconds) {
   const answer = await fetch(path, {...options, signal, headers: {"X-Page-Key": pageKey}}).catch(error => {
     if (error.name === "AbortError") throw error;
     if (error.name === "TimeoutError") throw Object.assign(new Error(`No answer within ${seconds} s.`), {isLate: true});
-    throw new Error(get("leave").hidden && get("login").hidden && get("welcome").hidden
+    throw new Error(get("leave")?.hidden && get("login").hidden && get("welcome").hidden
       ? "No answer. If the command has ended, open the link of a new `swarmctl dashboard`."
       : "The dashboard does not answer.");
   });

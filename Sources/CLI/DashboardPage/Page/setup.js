@@ -10,25 +10,26 @@ import {passwordAgain, usersSection} from "./people.js";
 import {changeSeconds, post, read, repeat} from "./requests.js";
 import {isAdmin} from "./rights.js";
 import {stackAddress} from "./services.js";
+import {signOnPart} from "./signon.js";
 
 const kitFileName = "swarm.kit", kitSeconds = 600;
 
-const textInput = (name, properties = {}) =>
+export const textInput = (name, properties = {}) =>
   element("input", {name, spellcheck: false, autocomplete: "off", autocapitalize: "off", ...properties});
 // Browsers would otherwise fill in the password of the dashboard.
-const secretInput = (name, properties = {}) => textInput(name, {type: "password", autocomplete: "new-password", ...properties});
+export const secretInput = (name, properties = {}) => textInput(name, {type: "password", autocomplete: "new-password", ...properties});
 const choiceInput = (name, titles) =>
   element("select", {name}, ...Object.entries(titles).map(([value, title]) => element("option", {value}, title)));
-const labelled = (title, input, hint = "") => element("label", {}, title, input, ...hint ? [element("small", {}, hint)] : []);
-const moreFields = (...labels) => element("details", {}, element("summary", {}, "More"), box("fields", ...labels));
-const listedWords = text => text.split(/[\s,]+/).filter(Boolean);
-const optionWords = (option, ...values) => values.filter(Boolean).flatMap(value => [option, value]);
+export const labelled = (title, input, hint = "") => element("label", {}, title, input, ...hint ? [element("small", {}, hint)] : []);
+export const moreFields = (...labels) => element("details", {}, element("summary", {}, "More"), box("fields", ...labels));
+export const listedWords = text => text.split(/[\s,]+/).filter(Boolean);
+export const optionWords = (option, ...values) => values.filter(Boolean).flatMap(value => [option, value]);
 const messagePrefixes = {result: "", note: "NOTE: ", warning: "WARNING: "};
 const messageLines = messages => messages.map(({kind, text}) => messagePrefixes[kind] + text);
 const printed = ({messages}) => [messageLines(messages).join("\n"), messages.some(({kind}) => kind === "warning") ? "busy" : "good"];
 
 // Text to take elsewhere. Browsers allow the clipboard only with HTTPS and on this machine; one click selects it anyway.
-function copyable(title, text = "") {
+export function copyable(title, text = "") {
   const code = element("code", {ariaLabel: title}, text);
   const copy = button("Copy", () => navigator.clipboard.writeText(code.textContent)
     .then(() => put(copy, "Copied"), () => getSelection().selectAllChildren(code)));
@@ -372,7 +373,7 @@ export const addMachine = () => act({
 
 const settingsParts = {
   backups: ["Backups", backupsPart], notifications: ["Notifications", notificationsPart],
-  users: ["Users", closed => [usersSection(closed), allowSection()]], git: ["Git", gitPart],
+  users: ["Users", closed => [usersSection(closed), allowSection()]], signon: ["Single sign-on", signOnPart], git: ["Git", gitPart],
   registries: ["Registries", registriesPart], updates: ["Updates", updatesPart],
 };
 

@@ -32,6 +32,8 @@ package final class UserSession: Sendable {
         case link(secret: String, password: String)
         /// Continues the session that began with this ``BrowserSession/secret``.
         case session(secret: String)
+        /// The last step of a login through the OpenID Connect provider.
+        case provider(AccessJSON.ProviderStep)
     }
 
     /// What the managers store of a browser's new session, so that it outlasts this value.
@@ -85,6 +87,7 @@ package final class UserSession: Sendable {
         request.Client = session?.client
         switch proof {
         case .sshKey(let fingerprint): request.SSHKey = fingerprint
+        case .provider(let step): request.Provider = step
         case .session(let secret): request.Session = secret
         case .password(let name, let password, let code, let browser):
             (request.Name, request.Password, request.Code, request.Browser) = (name.trimmed, password, code, browser)
@@ -110,6 +113,16 @@ package final class UserSession: Sendable {
         var request = AccessJSON.LoginRequest()
         (request.Link, request.IsQuery) = (secret, true)
         return try await tell(request, at: socket).User ?? ""
+    }
+
+    /// A step of a login through the OpenID Connect provider that opens no session.
+    package static func offer(for step: AccessJSON.ProviderStep, from address: String, at socket: String) async throws
+        -> AccessJSON.ProviderOffer
+    {
+        var request = AccessJSON.LoginRequest()
+        request.Provider = step
+        request.Origin = address
+        return try await tell(request, at: socket).Provider ?? AccessJSON.ProviderOffer()
     }
 
     /// Keeps a browser's session from ending as idle.
@@ -167,7 +180,9 @@ package final class UserSession: Sendable {
             let answer = try DockerJSON.decode(AccessJSON.LoginAnswer.self, from: line)
             guard let refusal = answer.Refusal else { return (answer, connection) }
             if answer.HasEnded == true { throw LoginRefusal(message: refusal, kind: .ended) }
-            guard request.Name != nil || request.Link != nil else { throw CommandFailure(refusal) }
+            guard request.Name != nil || request.Link != nil || request.Provider != nil else {
+                throw CommandFailure(refusal)
+            }
             let wait = answer.RetryInSeconds.map { LoginRefusal.Kind.wait(seconds: $0) }
             throw LoginRefusal(message: refusal, kind: answer.NeedsCode == true ? .needsCode : wait ?? .refused)
         } catch {

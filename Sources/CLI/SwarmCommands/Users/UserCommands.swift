@@ -29,6 +29,11 @@ struct UserCommand: AsyncParsableCommand {
         let answer = try await engine.changeUser(name, change, verb)
         let steps: [String] = await StackAdmission.openSteps(for: name, deploying: change.AddDeploy ?? [], engine)
         for warning in answer.Warnings + steps { Console.error("WARNING: \(warning)") }
+        if let link = answer.ProviderLink {
+            if isQuiet { return Console.line(link) }
+            Console.line("To log in through the provider as \(name), open this link:\n\n    \(link)\n")
+            return Console.error("The link works once, until \(answer.User.LinkUntil ?? "it expires").")
+        }
         if let secret = answer.LinkSecret {
             if dashboard == nil {
                 Console.error(
@@ -84,6 +89,7 @@ struct UserCommand: AsyncParsableCommand {
 
 struct InvitationOptions: ParsableArguments {
     @Flag(help: "Print a link at which the user chooses a password for the dashboard") var browser = false
+    @Flag(help: "Print a link at which the user logs in through the OpenID Connect provider") var oidc = false
     @Option(help: ArgumentHelp("Time in which the invitation must be used (default: 24h)", valueName: "duration"))
     var valid: String?
     @Option(
@@ -97,7 +103,8 @@ struct InvitationOptions: ParsableArguments {
     fileprivate var isUsed: Bool { valid != nil || !addresses.isEmpty || quiet }
 
     func validate() throws {
-        if browser, !addresses.isEmpty {
+        if browser, oidc { throw ValidationError("--browser and --oidc cannot be used together") }
+        if browser || oidc, !addresses.isEmpty {
             throw ValidationError("--address is for invitations of swarmctl: a link has the dashboard's address")
         }
     }
@@ -107,6 +114,8 @@ struct InvitationOptions: ParsableArguments {
         let seconds = try valid.map { try UserCommand.seconds($0, of: "--valid") } ?? AccessJSON.UserChange.usualSeconds
         if browser {
             change.LinkForSeconds = seconds
+        } else if oidc {
+            change.ProviderLinkForSeconds = seconds
         } else {
             (change.InviteForSeconds, change.Addresses) = (seconds, addresses)
         }
@@ -143,6 +152,7 @@ struct UserAdd: ClusterCommand {
         guard admin == (deploy.isEmpty && view.isEmpty) else {
             throw ValidationError("give the user a role: either --admin, or --deploy PATTERN and --view PATTERN")
         }
+        if !sshKey.isEmpty, invitation.oidc { throw ValidationError("a user with --oidc can have no --ssh-key") }
         if !sshKey.isEmpty, !invitation.browser, invitation.isUsed {
             throw ValidationError(
                 "--valid, --address and --quiet are for invitations, and --ssh-key makes none: run `swarmctl user invite` "
@@ -248,6 +258,7 @@ struct UserList: ClusterCommand {
         let keys = [(certificates, "TLS"), (user.Keys.count - certificates, "SSH")].filter { $0.0 > 0 }
         var words = keys.map { "\($0) \($1)" }
         if user.HasPassword == true { words.append(user.HasSecondFactor == true ? "password and code" : "password") }
+        if user.Provider?.Subject.isEmpty == false { words.append("single sign-on") }
         if user.InvitedUntil != nil || user.LinkUntil != nil { words.append("invited") }
         let end = user.ExpiresAt.flatMap { Timestamp(rfc3339: $0) }
         return [
@@ -277,7 +288,8 @@ struct UserRemove: ClusterCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove users, and end their open connections",
         discussion: """
-            Their stacks keep running.
+            Their stacks keep running. A person of the OpenID Connect provider is also blocked, until \
+            `swarmctl dashboard oidc unblock`.
 
             EXAMPLE: swarmctl user rm ci
             """)

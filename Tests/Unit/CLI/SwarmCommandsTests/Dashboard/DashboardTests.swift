@@ -192,9 +192,10 @@ import Testing
     }
 
     @Test func `The program contains every file that the page loads`() throws {
-        let named = DashboardFile.pageText.matches(of: /(?:src|href)="([a-z.]+)"/).map { String($0.1) }
+        let callback = String(decoding: try #require(DashboardFile("oidc.html")).bytes, as: UTF8.self)
+        let named = (DashboardFile.pageText + callback).matches(of: /(?:src|href)="([a-z.]+)"/).map { String($0.1) }
         let libraries = ["xterm.js", "xterm.css", "codemirror.js", "codemirror.css"]
-        #expect(Set(named + ["page.html"] + libraries) == Set(DashboardFile.all.map(\.name)))
+        #expect(Set(named + ["page.html", "oidc.html"] + libraries) == Set(DashboardFile.all.map(\.name)))
         let xterm = String(decoding: try #require(DashboardFile("xterm.js")).bytes, as: UTF8.self)
         #expect(xterm.contains("@license MIT"))
         // Version 3.8 is bundled by embed.py; version 5 needs its canvas add-on.
