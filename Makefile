@@ -45,6 +45,7 @@ TEST_DEPS += python3-aiosmtpd pdns-server pdns-backend-sqlite3
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
 CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server pipx publicsuffix oathtool
+CLIENT_DEPS += glewlwyd
 DOCKER_PY := docker==7.1.0
 LEXICON := dns-lexicon==3.25.2
 # An S3 server for the tests of backups, from PyPI.
@@ -102,11 +103,15 @@ test-deps: basic-test-deps ## Install what `make test-cluster` needs, such as QE
 	@Tests/peers/databases/fetch.py || echo "without the real databases, their tests are skipped" >&2
 
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
+	@# Its package would start glewlwyd at this machine's next boot.
+	@command -v glewlwyd >/dev/null || { \
+	    deploy/build/install.sh "to try single sign-on" glewlwyd && systemctl --root=/ --quiet disable glewlwyd; }
 	@deploy/build/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS) $(call if_available,lexicon)
 	@# Its package would turn the firewall on at this machine's next boot.
 	@command -v firewalld >/dev/null || { \
 	    deploy/build/install.sh "to try a firewall" firewalld && systemctl --root=/ --quiet disable firewalld; }
 	@Tests/peers/xterm.sh || echo "without both versions of xterm.js, their tests are skipped" >&2
+	@Tests/peers/identity/fetch.sh
 	@[ -d .build/docker-py ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/docker-py.new $(DOCKER_PY) && \
 	    mv .build/docker-py.new .build/docker-py; }
