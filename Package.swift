@@ -98,7 +98,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Watching": ["Following", "Updating", "Problems"],
     "API": [
         "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI", "MonitorAPI", "UserAPI", "ClusterAPI",
-        "EngineAPI", "BuildKitAPI",
+        "FileAPI", "EngineAPI", "BuildKitAPI",
     ],
     "Daemon": ["ManagerNode", "LocalContainers", "LogReading", "NodeDaemon", "swarmd"],
     "CLI": [
@@ -333,9 +333,11 @@ let drivers: [Target] = [
         "ContainerFiles",
         [
             "Primitives", "CLinux", "LinuxSystem", "ContainerInit", "ContainerRuntime", "CArchive", "Dockerfile",
-            "Archives", "ImageStore", "LaunchProtocol", nioCore,
+            "Archives", "ImageStore", "LaunchProtocol", "DockerSchema", nioCore,
         ]),
-    tests("ContainerFiles", ["Primitives", "CLinux", "LinuxSystem", "Dockerfile", "ImageStore", nioCore]),
+    tests(
+        "ContainerFiles",
+        ["Primitives", "Archives", "DockerSchema", "CLinux", "LinuxSystem", "Dockerfile", "ImageStore", nioCore]),
     module(
         "ImageBuild",
         [
@@ -485,11 +487,18 @@ let drivers: [Target] = [
             httpTypes, hummingbird, nioCore, nioSSL,
         ], for: .none),
     module(
+        "FileAPI",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Placing", "Access", "DockerSchema", "LinuxSystem",
+            "EnginePorts", "EngineCore", "ContainerAPI", httpTypes, hummingbird, nioCore,
+        ], for: .none),
+    module(
         "EngineAPI",
         [
             "Primitives", "ClusterModel", "ClusterState", "Access", "DockerSchema", "LinuxSystem", "Telemetry",
             "AccessSchema", "Problems", "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI",
-            "MonitorAPI", "UserAPI", "ClusterAPI", httpTypes, hummingbird, logging, nioCore, nioHTTP1, nioPosix, nioSSL,
+            "MonitorAPI", "UserAPI", "ClusterAPI", "FileAPI", httpTypes, hummingbird, logging, nioCore, nioHTTP1,
+            nioPosix, nioSSL,
             nioTLS,
         ]),
     module(
@@ -521,7 +530,8 @@ let drivers: [Target] = [
         [
             "EnginePorts", "EngineCore", "ImageAPI", "ContainerAPI", "NodeAPI", "MonitorAPI", "UserAPI", "ClusterAPI",
             "Access", "AccessSchema", "SourceSchema", "Primitives", "ClusterModel", "NodeExchange", "ClusterState",
-            "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes", "LinuxSystem", "Problems", "Recovering",
+            "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes", "FileAPI", "LinuxSystem", "Problems",
+            "Recovering",
             asyncHTTPClient, logging, nioCore, nioEmbedded, nioHTTP1, nioPosix,
         ]),
 ]

@@ -5,6 +5,7 @@ public import ClusterState
 public import ContainerAPI
 public import EngineCore
 public import EnginePorts
+import FileAPI
 public import ImageAPI
 public import MonitorAPI
 import NodeAPI
@@ -22,10 +23,11 @@ public struct EngineAPI: EnginePart {
         let monitor: MonitorAPI
         let cluster: ClusterAPI
         let user: UserAPI
+        let file: FileAPI
 
         init(
             image: ImageAPI, container: ContainerAPI, node: NodeAPI, monitor: MonitorAPI, cluster: ClusterAPI,
-            user: UserAPI
+            user: UserAPI, file: FileAPI
         ) {
             self.image = image
             self.container = container
@@ -33,6 +35,7 @@ public struct EngineAPI: EnginePart {
             self.monitor = monitor
             self.cluster = cluster
             self.user = user
+            self.file = file
         }
     }
 
@@ -48,6 +51,7 @@ public struct EngineAPI: EnginePart {
     var monitorAPI: MonitorAPI { parts.monitor.acting(in: context) }
     public var clusterAPI: ClusterAPI { parts.cluster.acting(in: context) }
     var userAPI: UserAPI { parts.user.acting(in: context) }
+    var fileAPI: FileAPI { parts.file.acting(in: context) }
 
     var containers: any ContainerPort { parts.container.containers }
     var remote: (any RemoteContainerPort)? { parts.container.remote }
@@ -67,6 +71,7 @@ public struct EngineAPI: EnginePart {
         registry: any RegistryPort, clusterVolumes: (any ClusterVolumePort)? = nil, backups: (any BackupPort)? = nil,
         kitRestore: (any KitRestorePort)? = nil, notifications: (any NotificationPort)? = nil,
         imageChecks: (any ImageCheckPort)? = nil, identityProvider: (any ProviderPort)? = nil,
+        storedFiles: (any StoredFilePort)? = nil,
         tryDNSProvider: (@Sendable (ACMESettings) async throws -> Void)? = nil,
         doorRival: @escaping @Sendable (UInt16) async -> String? = { _ in nil },
         dashboardFault: @escaping @Sendable (ServedDashboard) -> String? = { _ in nil },
@@ -97,6 +102,7 @@ public struct EngineAPI: EnginePart {
                 tryDNSProvider: tryDNSProvider, doorRival: doorRival, dashboardFault: dashboardFault, check: check),
             user: UserAPI(
                 context, appliedTables: appliedTables, userListeners: userListeners, provider: identityProvider,
-                revokeConnections: { [users] in users.revoke() }))
+                revokeConnections: { [users] in users.revoke() }),
+            file: FileAPI(context, files: storedFiles))
     }
 }

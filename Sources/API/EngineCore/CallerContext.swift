@@ -15,6 +15,8 @@ package struct CallerContext: Sendable {
     package var isForwarded: Bool = false
     /// False for requests that a manager has forwarded, and recorded.
     package var recordsCalls: Bool = true
+    /// Set if a manager has forwarded a request for files.
+    package var fileGrant: FileGrant?
     /// The deployment that the request says it belongs to.
     package var deploymentID: String?
 

@@ -2,7 +2,7 @@ package import NIOCore
 import Primitives
 
 /// A streaming parser for tar archives.
-package struct TarReader {
+package struct TarReader: Sendable {
     package enum Part: Hashable {
         case entry(TarEntry)
         /// A chunk of the latest entry's content.
@@ -21,7 +21,10 @@ package struct TarReader {
     /// Maximum size of a long name or of the pax records before an entry.
     private static let noteBytes: Int64 = 1 << 20
 
-    package init() {}
+    private let keepsBytes: Bool
+
+    /// - Parameter keepsBytes: decodes names as Latin-1, so that the caller can recover bytes that are not UTF-8.
+    package init(keepsBytes: Bool = false) { self.keepsBytes = keepsBytes }
 
     /// - Throws: ``Failure`` if the data is not a valid tar archive.
     package mutating func add(_ buffer: ByteBuffer) throws -> [Part] {
@@ -101,8 +104,8 @@ package struct TarReader {
         guard let (letter, bytes) = note else { return }
         note = nil
         switch letter {
-        case UInt8(ascii: "L"): records["path"] = String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-        case UInt8(ascii: "K"): records["linkpath"] = String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
+        case UInt8(ascii: "L"): records["path"] = decoded(bytes.prefix { $0 != 0 })
+        case UInt8(ascii: "K"): records["linkpath"] = decoded(bytes.prefix { $0 != 0 })
         // Ignore global pax records: they do not describe any single entry.
         case UInt8(ascii: "g"): break
         default:
@@ -119,14 +122,19 @@ package struct TarReader {
                 if key.hasPrefix(TarEntry.attributePrefix) {
                     attributes[String(key.dropFirst(TarEntry.attributePrefix.count))] = Array(value)
                 } else {
-                    records[key] = String(decoding: value, as: UTF8.self)
+                    records[key] = decoded(value)
                 }
             }
         }
     }
 
     private func text(_ offset: Int, _ count: Int) -> String {
-        String(decoding: block[offset..<offset + count].prefix { $0 != 0 }, as: UTF8.self)
+        decoded(block[offset..<offset + count].prefix { $0 != 0 })
+    }
+
+    private func decoded(_ bytes: ArraySlice<UInt8>) -> String {
+        guard keepsBytes else { return String(decoding: bytes, as: UTF8.self) }
+        return String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) }))
     }
 
     /// Parses octal digits, or a binary number if the high bit of the first byte is set.

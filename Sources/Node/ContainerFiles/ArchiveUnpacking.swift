@@ -21,6 +21,8 @@ struct ArchiveUnpacking {
         var isNew = false
         /// Entries at these paths are refused.
         var covered = CoveredPaths()
+        /// Refuse devices and pipes, and drop everything with which a program would gain privileges.
+        var isPlain: Bool = false
     }
 
     private let view: TreeView
@@ -53,6 +55,7 @@ struct ArchiveUnpacking {
                 // A client's own ids may be beyond the range, and are no reason to fail.
                 if let ids = view.ids { entry.translateIDs { (try? ids.outer($0)) ?? ids.root } }
                 entry.fitOwnerToNode()
+                if options.isPlain { try ArchiveUnpacking.makePlain(&entry) }
                 if !entry.isRefusedDevice { try add(entry, from: tar) }
             } catch let error as Errno { throw FileProblem(path: target + entry.path, error: error) }
         }
@@ -60,6 +63,17 @@ struct ArchiveUnpacking {
             // A later entry may have replaced the directory.
             guard let folder = try? folder(path.split(separator: slash)[...]) else { continue }
             _ = futimens(folder.descriptor.number, [time, time])
+        }
+    }
+
+    private static func makePlain(_ entry: inout LayerEntry) throws(Failure) {
+        entry.xattrs = []
+        switch entry.kind {
+        case .device, .fifo:
+            let path = String(decoding: entry.path, as: UTF8.self)
+            throw Failure(.invalidArgument, "\(path) in the archive is a device or a pipe: leave it out")
+        case .directory: break
+        default: entry.mode &= 0o777
         }
     }
 

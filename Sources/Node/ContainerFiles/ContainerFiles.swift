@@ -157,7 +157,7 @@ public final class ContainerFiles: Sendable {
         }
     }
 
-    private func withUpload(_ body: () async throws -> Void) async throws {
+    func withUpload<Result>(_ body: () async throws -> Result) async throws -> Result {
         let isAllowed = uploads.withLock { uploads in
             guard uploads < ContainerFileLimits.uploadsAtOnce else { return false }
             uploads += 1
@@ -166,10 +166,10 @@ public final class ContainerFiles: Sendable {
         guard isAllowed else {
             throw Failure(
                 .unavailable,
-                "\(ContainerFileLimits.uploadsAtOnce) archives are being copied into containers: try again later")
+                "\(ContainerFileLimits.uploadsAtOnce) uploads into containers and volumes are running: try again later")
         }
         defer { uploads.withLock { $0 -= 1 } }
-        try await body()
+        return try await body()
     }
 
     private func unpack(

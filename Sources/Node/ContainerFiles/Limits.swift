@@ -29,6 +29,10 @@ enum ContainerFileLimits {
     static let waitingUploadBytes = 256 << 10
     /// Memory for the directory paths of an uploaded archive, which are kept until extraction ends.
     static let folderTimesBytes = 64 << 20
+    /// An uploaded file's writeback is started after this many bytes.
+    static let writebackBytes: Int = 32 << 20
+    /// Pieces of restic's output that wait for a slow client.
+    static let pushedPieces: Int = 16
     /// Maximum size of /proc/PID/mountinfo.
     static let mountListBytes = 16 << 20
 }

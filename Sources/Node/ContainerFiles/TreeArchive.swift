@@ -35,7 +35,7 @@ struct TreeArchive: ArchiveMaking {
         let place: [UInt8]
     }
 
-    private struct Content {
+    struct Content {
         let file: SharedDescriptor
         let path: [UInt8]
         var bytesLeft: Int64
@@ -77,6 +77,15 @@ struct TreeArchive: ArchiveMaking {
                 levels = [Level(folder: folder, names: [Array(path.base.utf8)], prefix: [], place: [])]
             }
         } catch { throw FileProblem(path: Array(path.text.utf8), error: error) }
+    }
+
+    /// Archives an open directory of the view under another name.
+    init(of place: borrowing OwnedDescriptor, named name: String, in view: TreeView) throws(Errno) {
+        self.init(.files, view)
+        let folder = SharedDescriptor(try place.open(nullTerminated(".".utf8), O_RDONLY | O_DIRECTORY))
+        let prefix: [UInt8] = Array(name.utf8) + slash
+        first = header(of: try entry(prefix, .directory, try folder.descriptor.status(), of: folder.descriptor))
+        levels = [Level(folder: folder, names: try folder.descriptor.names()[...], prefix: prefix, place: prefix)]
     }
 
     /// Archives the whole view, excluding the root directory itself.
@@ -255,7 +264,7 @@ struct TreeArchive: ArchiveMaking {
     }
 
     /// Appends the next chunk of a file. Returns the remainder, or nil if the file is complete.
-    private static func copy(_ content: Content, to piece: inout ByteBuffer) throws -> Content? {
+    static func copy(_ content: Content, to piece: inout ByteBuffer) throws -> Content? {
         var content = content
         let (file, before) = (content.file, piece.readableBytes)
         do {

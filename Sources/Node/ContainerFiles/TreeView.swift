@@ -110,6 +110,11 @@ final class TreeView: Sendable {
         try copy(of: File.open(path, File.pathOnly | O_DIRECTORY))
     }
 
+    /// A view rooted at a directory of another view, which must outlive it.
+    static func below(_ folder: borrowing OwnedDescriptor) throws(Errno) -> TreeView {
+        TreeView(root: AnchoredFolder(try folder.duplicate()), namespace: nil)
+    }
+
     private static func onOwnThread<Result: Sendable>(
         _ tree: ContainerTree, _ body: @escaping @Sendable () throws -> Result
     ) async throws -> Result {
@@ -130,10 +135,12 @@ final class TreeView: Sendable {
         try File.createFolders(tree.upper)
     }
 
-    /// A detached, non-recursive copy of a directory's mount.
-    private static func copy(of folder: borrowing OwnedDescriptor, ids: IDRange? = nil) throws(Errno) -> TreeView {
-        let mount = try DetachedMount(copyOf: folder, isRecursive: false)
-        try mount.set(DetachedMount.Attributes.noDevices, isRecursive: false)
+    /// A detached copy of a directory's mount.
+    static func copy(
+        of folder: borrowing OwnedDescriptor, ids: IDRange? = nil, isRecursive: Bool = false
+    ) throws(Errno) -> TreeView {
+        let mount = try DetachedMount(copyOf: folder, isRecursive: isRecursive)
+        try mount.set(DetachedMount.Attributes.noDevices, isRecursive: isRecursive)
         return TreeView(root: AnchoredFolder(try mount.descriptor.duplicate()), namespace: nil, ids: ids)
     }
 

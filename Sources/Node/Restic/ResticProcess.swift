@@ -33,6 +33,8 @@ struct ResticProcess: Sendable {
     var input: SharedDescriptor?
     var isBackground = true
     var keepsOutput = true
+    /// Takes the standard output instead of ``Outcome/lines``. It may block, and its error stops restic.
+    var sink: Restic.Sink?
     /// restic is stopped once the storage refuses a deletion.
     var mustDelete = false
     /// The host name that restic sees, and writes into its locks.
@@ -129,6 +131,7 @@ struct ResticProcess: Sendable {
         var watch = StallWatch(since: Clock.now)
         var (reportAt, killAt, stalledFor) = (Clock.now, Instant?.none, Duration?.none)
         var status: Int32?
+        var sinkError: (any Error)?
         while true {
             // After the exit, only buffered output is read: ssh may still hold the pipes.
             let ready = poll(&polled, nfds_t(polled.count), status == nil ? ResticLimits.pollMilliseconds : 0)
@@ -136,6 +139,8 @@ struct ResticProcess: Sendable {
                 let bytes = (try? pipes[index].descriptor.read(upTo: ResticLimits.readBytes)) ?? []
                 if bytes.isEmpty {
                     polled[index].fd = -1
+                } else if let sink, index == 0 {
+                    do { if sinkError == nil { try sink(bytes) } } catch { sinkError = error }
                 } else if keepsOutput || index == 1 {
                     output.add(bytes, isError: index == 1)
                 }
@@ -156,7 +161,7 @@ struct ResticProcess: Sendable {
             }
             if let killAt {
                 if now >= killAt { kill(-pid, SIGKILL) }
-            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isHopeless
+            } else if cancellation.isRequested.load(ordering: .relaxed) || output.isHopeless || sinkError != nil
                 || mustDelete && output.isDeletionRefused || now - watch.since > stall
             {
                 if now - watch.since > stall { stalledFor = stall }
@@ -164,6 +169,7 @@ struct ResticProcess: Sendable {
                 killAt = now + exitTimeout
             }
         }
+        if let sinkError { throw sinkError }
         if output.isTooLong {
             throw Failure(.resourceExhausted, "restic's output is longer than \(ResticLimits.outputBytes) bytes")
         }

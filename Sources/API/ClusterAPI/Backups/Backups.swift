@@ -179,12 +179,3 @@ struct BackupRequests: Sendable {
         return Response(status: .ok, headers: [.contentType: "application/json"], body: body)
     }
 }
-
-extension Docker.VolumeBackup {
-    init(_ backup: StoredBackup) {
-        self.init(
-            ID: backup.id, Volume: backup.volume, Node: backup.host, Repository: backup.repository,
-            Time: backup.time.rfc3339, Scheduled: backup.isScheduled, Live: backup.isLive)
-        (Size, Lineage) = (backup.bytes, backup.identity?.lineage.description)
-    }
-}

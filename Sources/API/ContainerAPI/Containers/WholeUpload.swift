@@ -1,6 +1,6 @@
 import EngineCore
-import EnginePorts
-import HummingbirdCore
+package import EnginePorts
+package import HummingbirdCore
 import NIOCore
 import Primitives
 
@@ -8,11 +8,11 @@ import Primitives
 ///
 /// With `Connection: close`, the server stops reading once it has responded. A client that sends everything before it
 /// reads, as a forwarding manager does, would block forever.
-struct WholeUpload: Sendable {
+package struct WholeUpload: Sendable {
     private let pieces = Handover<Result<ByteBuffer, any Error>>()
     private let reading: Task<Void, Never>
 
-    init(_ body: RequestBody) {
+    package init(_ body: UploadBody) {
         // The task finishes at the end of the request, or when the connection closes.
         reading = Task { [pieces] in
             do {
@@ -23,18 +23,18 @@ struct WholeUpload: Sendable {
     }
 
     /// Can be iterated only once.
-    var body: UploadBody {
+    package var body: UploadBody {
         AsyncThrowingStream<ByteBuffer, any Error> { [pieces] in try await pieces.next()?.get() }
     }
 
     /// Reads and discards the rest of the body.
-    func drain() async {
+    package func drain() async {
         await pieces.abandon()
         await reading.value
     }
 
     /// The response to a failed upload. The rest of the body is drained after it is sent.
-    func response(to failure: any Error) -> Response {
+    package func response(to failure: any Error) -> Response {
         let answer = BriefAnswer(failure: failure)
         var response = answer.response
         response.body = ResponseBody(contentLength: answer.body.count) { writer in

@@ -3,6 +3,7 @@ import ClusterModel
 import ContainerAPI
 import EngineCore
 import EnginePorts
+import FileAPI
 import HTTPTypes
 import ImageAPI
 import MonitorAPI
@@ -231,6 +232,15 @@ extension BackupRoute: ServedRoute {
         case .coverage, .checkCoverage, .backUpCovered, .include, .exclude: .admin
         }
     }
+}
+
+// `FileRights` decides by the mounts of the services that the caller may enter.
+extension ClusterFileRoute: ServedRoute {
+    var access: RouteAccess { .deploy(.filtered) }
+}
+
+extension NodeFileRoute: ServedRoute {
+    var access: RouteAccess { .deploy(.filtered) }
 }
 
 extension FrontDoorRoute: ServedRoute {

@@ -5,6 +5,7 @@ import ContainerAPI
 import DockerSchema
 import EngineCore
 import EnginePorts
+import FileAPI
 import HTTPTypes
 import Logging
 import NIOCore
@@ -150,11 +151,13 @@ final class RemoteRequests: ChannelDuplexHandler {
         let method = HTTPRequest.Method(head.method.rawValue) ?? .options
         try await api.authorize(forwarding: method, uri, body: body, to: place)
         await api.record(AuditedCall(method, uri, execBody: body), among: api.containers, forwardedTo: place)
-        let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder)
+        let request = try RequestTarget(uri)
+        let files: FileGrant? = try await NodeFileRoute(method, request.path)?.grant(request.query, by: api.fileAPI)
+        let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder, files: files)
         return .node(
             RemoteCall(
                 channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
-                isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target))
+                isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target, isForFiles: files != nil))
     }
 
     private func found(
@@ -173,6 +176,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             context.fireChannelReadComplete()
         case .success(.node(let call)):
             state = .sending(call)
+            if call.isForFiles { IdleTunnel.watch(call.channel, of: context.channel) }
             let text = call.target.head(of: head, at: call.place, caller: call.caller)
             call.channel.write(ByteBuffer(string: text), promise: nil)
             for part in parts.dropFirst() { send(part, call) }
@@ -288,6 +292,7 @@ private struct RemoteCall: Sendable {
     let caller: String?
     let isChunked: Bool
     let target: RemoteTarget
+    let isForFiles: Bool
 
     var loss: Failure { Failure(.unavailable, "the connection to node \(place.node) was lost before it answered") }
 
@@ -332,6 +337,26 @@ private final class TunnelLoss: ChannelInboundHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         report()
         context.fireErrorCaught(error)
+    }
+}
+
+/// Closes both connections of a forwarded request once no byte has passed for ``FileLimits/forwardedIdleTimeout``.
+private final class IdleTunnel: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    private let client: any Channel
+
+    private init(_ client: any Channel) { self.client = client }
+
+    static func watch(_ tunnel: any Channel, of client: any Channel) {
+        let timer = IdleStateHandler(allTimeout: TimeAmount(FileLimits.forwardedIdleTimeout))
+        // A closed tunnel takes no handlers, and needs none.
+        try? tunnel.pipeline.syncOperations.addHandlers([timer, IdleTunnel(client)])
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard event is IdleStateHandler.IdleStateEvent else { return context.fireUserInboundEventTriggered(event) }
+        context.close(promise: nil)
+        client.close(promise: nil)
     }
 }
 

@@ -37,6 +37,7 @@ struct RemoteTarget: Sendable {
         case "containers" where !["create", "json", "prune"].contains(name): subject = .container(name)
         case "exec": subject = .exec(name)
         case "nodes" where NodeObjectRoute.covers(segments[(first + 2)...]): subject = .node(name)
+        case "nodes" where segments.dropFirst(first + 2).first == "files": subject = .node(name)
         case "nodes" where OwnNodeRoute.Subject(path: segments[(first + 2)...]) != nil: subject = .node(name)
         default: return nil
         }
@@ -114,6 +115,7 @@ extension RequestTarget {
             }
         case "exec": path.count == 3
         case "nodes" where NodeObjectRoute.covers(path.dropFirst(2)): true
+        case "nodes" where path.dropFirst(2).first == "files": true
         case "nodes": path.count > 2 && OwnNodeRoute.Subject(path: path[2...]) != nil
         default: builder != nil
         }

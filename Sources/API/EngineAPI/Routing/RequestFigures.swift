@@ -127,6 +127,6 @@ final class RequestFigures: Sendable {
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "entry", "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit",
         "draft",
-        "state", "outdated", "files", "read", "origins", "neighbors", "stops",
+        "state", "outdated", "files", "read", "origins", "neighbors", "stops", "content", "folder", "list",
     ]
 }

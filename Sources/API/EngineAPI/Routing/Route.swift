@@ -3,6 +3,7 @@ import ClusterModel
 import ContainerAPI
 import EngineCore
 import EnginePorts
+import FileAPI
 import HTTPTypes
 import ImageAPI
 import MonitorAPI
@@ -39,7 +40,7 @@ enum Route: Sendable {
         ],
         "nodes": [
             ObjectRoute<ClusterModel.Node>.self, RemovalRoute<ClusterModel.Node>.self,
-            UpdateRoute<ClusterModel.Node>.self, NodeObjectRoute.self,
+            UpdateRoute<ClusterModel.Node>.self, NodeObjectRoute.self, NodeFileRoute.self,
         ],
         "oidc": [ProviderRoute.self],
         "plugins": [SystemRoute.self],
@@ -58,7 +59,7 @@ enum Route: Sendable {
         ],
         "swarm": [
             SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,
-            ProblemRoute.self, ImageUpdateRoute.self, MonitorRoute.self,
+            ProblemRoute.self, ImageUpdateRoute.self, MonitorRoute.self, ClusterFileRoute.self,
         ],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],

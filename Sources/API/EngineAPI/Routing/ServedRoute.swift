@@ -1,6 +1,7 @@
 import ClusterAPI
 import ContainerAPI
 import EngineCore
+import FileAPI
 import HummingbirdCore
 import ImageAPI
 import MonitorAPI
@@ -47,6 +48,10 @@ extension MonitorAPI: ServedPart {
 
 extension ClusterAPI: ServedPart {
     static func part(of api: EngineAPI) -> ClusterAPI { api.clusterAPI }
+}
+
+extension FileAPI: ServedPart {
+    static func part(of api: EngineAPI) -> FileAPI { api.fileAPI }
 }
 
 extension UserAPI: ServedPart {

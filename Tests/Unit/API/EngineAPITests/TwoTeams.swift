@@ -115,7 +115,8 @@ struct TwoTeams: Sendable {
         return EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
             files: FakeFiles(), networks: FakeNetworks(), remote: remote, builds: builds, metrics: metrics,
-            registry: registry, backups: isManager ? FakeBackups() : nil, curves: isManager ? curves : nil,
+            registry: registry, backups: isManager ? FakeBackups() : nil, storedFiles: GrantEcho(),
+            curves: isManager ? curves : nil,
             buildKit: { _ in isManager ? FakeBuildKit() : nil }, endContainers: { [] })
     }
 

@@ -1,0 +1,228 @@
+import CLinux
+public import DockerSchema
+import Glibc
+import ImageStore
+import LinuxSystem
+public import NIOCore
+import Primitives
+
+/// An upload arrives under a temporary name, and gets its own only when it is complete and on the disk.
+extension OpenStore {
+    /// Runs the last step of an upload, unless the files may no longer be written.
+    public typealias Commit =
+        @Sendable (@Sendable () async throws -> Docker.FileUploaded) async throws -> Docker.FileUploaded
+
+    /// O_TMPFILE: a crash leaves nothing of such a file.
+    private static let unnamed: Int32 = 0o20_000_000 | O_DIRECTORY
+
+    /// Throws what ``write(_:to:_:commit:)`` would throw before it reads its body.
+    public func checkUpload(to path: [String], _ options: FileUploadOptions) async throws {
+        try await run("write", path) {
+            do {
+                _ = try stagingPlace(for: path, options)
+            } catch let error as Errno where error == .noSuchFile && options.replacement == .aside {
+                // The restore creates the missing folders.
+            }
+        }
+    }
+
+    public func write(
+        _ body: any AsyncSequence<ByteBuffer, any Error> & Sendable, to path: [String], _ options: FileUploadOptions,
+        commit: Commit
+    ) async throws -> Docker.FileUploaded {
+        try await files.withUpload {
+            let staging: StorePlace = try await run("write", path) {
+                if options.replacement == .aside { try makeFolders(above: path) }
+                return try stagingPlace(for: path, options)
+            }
+            let outcome: Result<Docker.FileUploaded, any Error>
+            do {
+                let file: SharedDescriptor? = try await receive(body, at: staging, for: path, options)
+                outcome = .success(
+                    try await commit {
+                        try await OwnThread.run("copying") {
+                            try explaining("write", path) { try install(file, from: staging, at: path, options) }
+                        }
+                    })
+            } catch { outcome = .failure(error) }
+            try? await OwnThread.run("removing") { try staging.remove() }
+            return try outcome.get()
+        }
+    }
+
+    // MARK: The target
+
+    private func makeFolders(above path: [String]) throws {
+        for count in path.indices.dropFirst() {
+            let folder: StorePlace = try place(of: Array(path.prefix(count)))
+            if try folder.status() == nil { try folder.makeFolder(mode: 0o755) }
+        }
+    }
+
+    /// The entry that the upload becomes, if that is allowed. A folder without a name of its own is named `.`.
+    private func target(_ path: [String], _ options: FileUploadOptions) throws -> StorePlace {
+        let target: StorePlace = options.replacement == .aside ? try place(of: path) : try followingLinks(path)
+        let existing: stat? = try target.status()
+        let title: String = root.title(path)
+        switch options.replacement {
+        case .aside: return target
+        case .nothing where existing != nil: throw Errno.exists
+        case .version(let version) where existing?.version != version:
+            throw Failure(.conflict, "\(title) has changed since it was read: read it again")
+        default: break
+        }
+        if existing?.kind == .other { throw Failure.notOpened(title) }
+        if existing?.kind == .folder, !options.isArchive {
+            throw Failure(.conflict, "\(title) is a folder: name a file in it")
+        }
+        return target
+    }
+
+    private func followingLinks(_ path: [String]) throws(Errno) -> StorePlace {
+        let slash = UInt8(ascii: "/")
+        var bytes: [UInt8] = Array(path.joined(separator: "/").utf8)
+        for _ in 0...ContainerFileLimits.linksInPath {
+            let start: Int = bytes.lastIndex(of: slash).map { $0 + 1 } ?? 0
+            let name = Array(bytes[start...])
+            if name.isEmpty || name.isDots { return try place(named: Array(".".utf8), in: bytes) }
+            let found: StorePlace = try place(named: name, in: Array(bytes[..<start]))
+            guard try found.status()?.kind == .link else { return found }
+            let link: [UInt8] = try found.folder.descriptor.link(found.name)
+            bytes = link.first == slash ? link : Array(bytes[..<start]) + link
+        }
+        throw .tooManyLinks
+    }
+
+    /// A free name on the target's file system.
+    private func stagingPlace(for path: [String], _ options: FileUploadOptions) throws -> StorePlace {
+        let target: StorePlace = try target(path, options)
+        let merges: Bool = try options.replacement != .aside && target.status()?.kind == .folder
+        let folder: SharedDescriptor = merges ? try target.openFolder() : target.folder
+        let room = try DiskRoom(ofDescriptor: folder.descriptor.number)
+        if room.isReadOnly { throw Errno.readOnlyFileSystem }
+        // Some file systems tell no size.
+        if let bytes = options.bytes, room.totalBytes > 0, UInt64(clamping: bytes) > room.freeBytes {
+            throw Failure(
+                .resourceExhausted,
+                "cannot write \(root.title(path)): it needs \(bytes) bytes, and the disk has \(room.freeBytes) free")
+        }
+        return StorePlace(folder: folder, name: nullTerminated(".swarm-upload-\(UInt64.random(in: 0 ... .max))".utf8))
+    }
+
+    // MARK: Receiving
+
+    /// - Returns: the open file; nil for an archive, which is unpacked in a folder at `staging`.
+    private func receive(
+        _ body: any AsyncSequence<ByteBuffer, any Error> & Sendable, at staging: StorePlace, for path: [String],
+        _ options: FileUploadOptions
+    ) async throws -> SharedDescriptor? {
+        let handover = try UploadChannel()
+        async let file: SharedDescriptor? = OwnThread.run("copying") {
+            defer { handover.close() }
+            return try explaining("write", path) { () throws -> SharedDescriptor? in
+                guard options.isArchive else { return try Self.receiveFile(handover, at: staging, options) }
+                try Self.unpack(handover, at: staging, options)
+                return nil
+            }
+        }
+        await handover.send(body)
+        return try await file
+    }
+
+    private static func receiveFile(
+        _ pieces: UploadChannel, at staging: StorePlace, _ options: FileUploadOptions
+    ) throws -> SharedDescriptor {
+        let folder = StorePlace(folder: staging.folder, name: nullTerminated(".".utf8))
+        let file: SharedDescriptor =
+            try (try? folder.open(O_WRONLY | unnamed, mode: 0o600))
+            ?? staging.open(O_WRONLY | O_CREAT | O_EXCL, mode: 0o600)
+        var written: Int = 0
+        var flushed: Int = 0
+        while let piece = try pieces.next() {
+            try piece.withUnsafeReadableBytes { try file.descriptor.write(buffer: $0) }
+            written += piece.readableBytes
+            guard written - flushed >= ContainerFileLimits.writebackBytes else { continue }
+            // This starts the writeback, so that little is left for the final fsync.
+            _ = posix_fadvise(file.descriptor.number, flushed, written - flushed, POSIX_FADV_DONTNEED)
+            flushed = written
+        }
+        if let bytes = options.bytes, bytes != written {
+            throw Failure(.invalidArgument, "the upload has \(written) bytes instead of \(bytes), so it was discarded")
+        }
+        try file.descriptor.synchronize()
+        return file
+    }
+
+    private static func unpack(_ pieces: UploadChannel, at staging: StorePlace, _ options: FileUploadOptions) throws {
+        try checked(mkdirat(staging.folder.descriptor.number, staging.name, 0o700))
+        let folder: SharedDescriptor = try staging.openFolder()
+        let parent: stat = try staging.folder.descriptor.status()
+        var rules = ArchiveUnpacking.Options(isNew: true, isPlain: true)
+        if options.replacement != .aside { rules.owner = (parent.st_uid, parent.st_gid) }
+        var unpacking = ArchiveUnpacking(into: "/", of: try TreeView.below(folder.descriptor), rules)
+        try unpacking.unpack(DecompressedBytes(pieces: pieces.next))
+        try checked(clinux_syncfs(folder.descriptor.number))
+    }
+
+    // MARK: Installing
+
+    private func install(
+        _ file: SharedDescriptor?, from staging: StorePlace, at path: [String], _ options: FileUploadOptions
+    ) throws -> Docker.FileUploaded {
+        guard try FileIdentity(try root.open()) == FileIdentity(view.root.descriptor) else {
+            throw Failure(.conflict, "\(root.name) was replaced during the upload: upload again")
+        }
+        let target: StorePlace = try target(path, options)
+        var result = Docker.FileUploaded()
+        if let file {
+            let existing: stat? = try target.status()
+            try file.descriptor.setOwner(like: try existing ?? target.folder.descriptor.status())
+            try checked(fchmod(file.descriptor.number, (existing?.st_mode ?? options.mode ?? 0o644) & 0o777))
+            if try staging.status() == nil {
+                let folder: Int32 = staging.folder.descriptor.number
+                try checked(linkat(AT_FDCWD, file.descriptor.path, folder, staging.name, AT_SYMLINK_FOLLOW))
+            }
+            try staging.move(to: target)
+            result.Version = try file.descriptor.status().version
+        } else {
+            let unpacked: [StorePlace] = try staging.children()
+            guard unpacked.count == 1 else {
+                throw Failure(.invalidArgument, "the archive must have exactly one file or folder at its top")
+            }
+            if options.replacement == .aside {
+                result.KeptAs = try Self.swap(unpacked[0], for: target)
+            } else {
+                try TreeMerge.merge(unpacked[0], into: target, title: root.title(path))
+            }
+        }
+        try target.folder.descriptor.synchronize()
+        return result
+    }
+
+    /// The former entry keeps its name inside a new hidden folder. With another extension, a web server would send a
+    /// script as text, and beside the new one, a program would load both.
+    ///
+    /// - Returns: the former entry's path from the target's folder; nil if there was none.
+    private static func swap(_ new: StorePlace, for target: StorePlace) throws(Errno) -> String? {
+        guard try target.status() != nil else {
+            try new.move(to: target)
+            return nil
+        }
+        let time: String = Clock.wallTime.rfc3339.prefix(19).filter { $0 != ":" }
+        let name: String =
+            ".before-restore-\(time)-\(Hexadecimal.text(of: [.random(in: 0...255), .random(in: 0...255)]))"
+        let folder = StorePlace(folder: target.folder, name: nullTerminated(name.utf8))
+        try folder.makeFolder(mode: 0o700)
+        let aside = StorePlace(folder: try folder.openFolder(), name: target.name)
+        // The folder is empty only after a failure.
+        defer { unlinkat(target.folder.descriptor.number, folder.name, AT_REMOVEDIR) }
+        try target.move(to: aside)
+        do {
+            try new.move(to: target)
+        } catch {
+            try aside.move(to: target)
+            throw error
+        }
+        return name + "/" + target.text
+    }
+}
