@@ -17,7 +17,7 @@ package enum BackupMoment: Hashable {
     /// A day or a minute includes its end. Times without an offset are local.
     ///
     /// - Parameter offset: the local time zone's seconds east of UTC at a given time.
-    package init(_ text: String, now: Timestamp, offset: (Timestamp) -> Int) throws {
+    package init(_ text: String, option: String = "--at", now: Timestamp, offset: (Timestamp) -> Int) throws {
         func local(_ text: String) -> Timestamp? {
             Timestamp(rfc3339: text + ".999999999Z").map { $0 - .seconds(offset($0 - .seconds(offset($0)))) }
         }
@@ -25,7 +25,7 @@ package enum BackupMoment: Hashable {
         let date = String(dated.prefix(10))
         // The parser takes 31 February for a day in March.
         if let midnight = Timestamp(rfc3339: date + "T00:00:00Z"), !midnight.rfc3339.hasPrefix(date) {
-            throw CommandFailure("invalid --at \"\(text)\": that month has no day \(date.suffix(2))")
+            throw CommandFailure("invalid \(option) \"\(text)\": that month has no day \(date.suffix(2))")
         }
         if let time = Timestamp(rfc3339: dated) ?? local(dated) ?? local(dated + ":59") ?? local(dated + " 23:59:59") {
             self = .until(time)
@@ -35,7 +35,7 @@ package enum BackupMoment: Hashable {
             self = .snapshot(text.lowercased())
         } else {
             throw CommandFailure(
-                "invalid --at \"\(text)\": use yesterday, 14:00, 2026-03-01, '2026-03-01 14:00', '3 hours ago', or an ID from "
+                "invalid \(option) \"\(text)\": use yesterday, 14:00, 2026-03-01, '2026-03-01 14:00', '3 hours ago', or an ID from "
                     + "`swarmctl volume ls --backups`")
         }
     }

@@ -11,7 +11,8 @@ struct VolumeCommand: AsyncParsableCommand {
         commandName: "volume", abstract: "Manage volumes, their backups and their moves between nodes",
         subcommands: [
             VolumeList.self, VolumeCreate.self, VolumeInspect.self, VolumeRemove.self, VolumePrune.self,
-            VolumeMoveCommand.self, VolumeUseCommand.self, VolumeBackupCommand.self, VolumeRestoreCommand.self,
+            VolumeFilesCommand.self, VolumeCopyCommand.self, VolumeMoveCommand.self, VolumeUseCommand.self,
+            VolumeBackupCommand.self, VolumeRestoreCommand.self,
             VolumeReleaseCommand.self, RepositoryCommand.self,
         ])
 }

@@ -23,16 +23,16 @@ extension Docker {
         public init(Name: String) { self.Name = Name }
     }
 
-    public struct FileEntry: Codable, Hashable, Sendable {
-        public enum Kind: String, Codable, Hashable, Sendable {
-            case file, folder, link
-            /// A device, pipe or socket.
-            case other
-        }
+    public enum FileKind: String, Codable, Hashable, Sendable {
+        case file, folder, link
+        /// A device, pipe or socket.
+        case other
+    }
 
+    public struct FileEntry: Codable, Hashable, Sendable {
         /// Bytes that are not UTF-8 are replaced, and such an entry cannot be named in a request.
         public var Name: String
-        public var Kind: Kind
+        public var Kind: FileKind
         /// 0 unless it is a file.
         public var Size: Int64 = 0
         public var Modified: String = ""
@@ -45,7 +45,7 @@ extension Docker {
         /// Changes with a file's content; nil in a backup.
         public var Version: String?
 
-        public init(Name: String, Kind: Kind) {
+        public init(Name: String, Kind: FileKind) {
             self.Name = Name
             self.Kind = Kind
         }

@@ -1,4 +1,3 @@
-import Archives
 import ArgumentParser
 import AsyncHTTPClient
 import CommandSupport
@@ -85,22 +84,10 @@ struct CopyCommand: EngineCommand {
         if followLink, let status = try await files.status(of: path), status.isLink { path = status.linkTarget }
         let answer = try await files.archive(of: path)
         let status = try files.status(in: answer, of: path)
-        var here = stat()
-        let exists = stat(target, &here) == 0
-        let plan = try CopyPlan(
-            source: asked, isFolder: status.isFolder, destination: target,
-            existing: !exists ? .nothing : here.st_mode & S_IFMT == S_IFDIR ? .folder : .file)
-        var extraction = try TreeExtraction(
-            folder: plan.folder, name: plan.name, hasRootName: ![".", "/"].contains(status.name))
-        var reader = TarReader()
-        do {
-            for try await piece in answer.body { for part in try reader.add(piece) { try extraction.add(part) } }
-        } catch  where Disconnection(error) != nil { throw Download.brokenOff("the copy in \(target)", error) }
-        try extraction.finish()
-        guard reader.isComplete else {
-            throw CommandFailure("the connection to the daemon was lost: some files were not copied")
-        }
-        report(extraction.writtenBytes, to: target)
+        let bytes: Int64 = try await CopyPlan.extract(
+            answer.body, of: asked, isFolder: status.isFolder, hasRootName: ![".", "/"].contains(status.name),
+            to: target)
+        report(bytes, to: target)
     }
 
     private func copyIn(_ path: String, to files: ContainerArchiveClient, _ target: String) async throws {

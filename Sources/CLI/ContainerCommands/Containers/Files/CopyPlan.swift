@@ -1,3 +1,6 @@
+import Archives
+package import AsyncHTTPClient
+import Glibc
 import Operations
 import SwarmClient
 
@@ -24,16 +27,16 @@ enum CopyEndpoint: Hashable {
 }
 
 /// The target directory and name of a copy, by the rules of `docker cp`.
-struct CopyPlan: Hashable {
-    enum Existing { case nothing, file, folder }
+package struct CopyPlan: Hashable {
+    package enum Existing { case nothing, file, folder }
 
     /// The directory to copy into. It must exist.
-    var folder: String
+    package var folder: String
     /// The copy's name in ``folder``. If empty, the source's content goes straight into ``folder``.
-    var name: String
+    package var name: String
 
     /// - Throws: ``CommandFailure`` if source and destination are incompatible.
-    init(source: String, isFolder: Bool, destination: String, existing: Existing) throws {
+    package init(source: String, isFolder: Bool, destination: String, existing: Existing) throws {
         let wantsContent = isFolder && (source.hasSuffix("/.") || ["/", "."].contains(source))
         switch existing {
         case .folder:
@@ -50,5 +53,28 @@ struct CopyPlan: Hashable {
             folder = PathText.parent(destination)
             name = PathText.name(destination)
         }
+    }
+}
+
+extension CopyPlan {
+    /// Extracts the archive of `source` to the local path `target`, and returns the size of its files.
+    package static func extract(
+        _ archive: HTTPClientResponse.Body, of source: String, isFolder: Bool, hasRootName: Bool, to target: String
+    ) async throws -> Int64 {
+        var here = stat()
+        let exists = stat(target, &here) == 0
+        let plan = try CopyPlan(
+            source: source, isFolder: isFolder, destination: target,
+            existing: !exists ? .nothing : here.st_mode & S_IFMT == S_IFDIR ? .folder : .file)
+        var extraction = try TreeExtraction(folder: plan.folder, name: plan.name, hasRootName: hasRootName)
+        var reader = TarReader()
+        do {
+            for try await piece in archive { for part in try reader.add(piece) { try extraction.add(part) } }
+        } catch  where Disconnection(error) != nil { throw Download.brokenOff("the copy in \(target)", error) }
+        try extraction.finish()
+        guard reader.isComplete else {
+            throw CommandFailure("the connection to the daemon was lost: some files were not copied")
+        }
+        return extraction.writtenBytes
     }
 }

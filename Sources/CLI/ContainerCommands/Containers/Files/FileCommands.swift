@@ -1,5 +1,5 @@
 import ArgumentParser
-import AsyncHTTPClient
+package import AsyncHTTPClient
 import CommandSupport
 import DockerSchema
 import Glibc
@@ -89,10 +89,10 @@ struct ExportCommand: EngineCommand {
 }
 
 /// Writes a response body to a file.
-enum Download {
+package enum Download {
     /// - Parameter path: nil for standard output. A file is replaced atomically; a device or pipe is written in place.
     /// - Throws: ``OutputWriter/Unread`` if the reader closed the pipe and `exitsWhenUnread` is false.
-    static func write(
+    package static func write(
         _ body: HTTPClientResponse.Body, to path: String?, exitsWhenUnread: Bool = true
     ) async throws {
         let isFile = path.map(isReplaceable) ?? false
