@@ -7,7 +7,7 @@ import SwarmClient
 
 /// The requests of the page's editor and of its stacks, below `/editor`.
 enum DashboardEditor: Hashable {
-    case outline(Text), addDomain(Text, Domain)
+    case outline(Text), addDomain(Text, Domain), setImage(Text, Image)
     case stop(stack: String), start(stack: String)
     case stopLosses(stack: String)
     case addresses
@@ -28,6 +28,12 @@ enum DashboardEditor: Hashable {
         var port: UInt16?
     }
 
+    struct Image: Codable, Hashable {
+        /// The service's key in the file.
+        var service: String
+        var image: String
+    }
+
     /// - Parameter words: the path's words after the first.
     init?(_ method: String, _ words: [String], _ query: DashboardQuery, _ body: [UInt8]) {
         let (text, domain) = (
@@ -36,6 +42,9 @@ enum DashboardEditor: Hashable {
         switch (method, words, text, domain, query["name"]) {
         case ("POST", ["outline"], let text?, _, _): self = .outline(text)
         case ("POST", ["domain"], let text?, let domain?, _): self = .addDomain(text, domain)
+        case ("POST", ["image"], let text?, _, _):
+            guard let image = try? DockerJSON.decode(Image.self, from: body) else { return nil }
+            self = .setImage(text, image)
         case ("GET", ["stop"], _, _, let stack?): self = .stopLosses(stack: stack)
         case ("POST", ["stop"], _, _, let stack?): self = .stop(stack: stack)
         case ("POST", ["start"], _, _, let stack?): self = .start(stack: stack)
@@ -68,6 +77,9 @@ enum DashboardEditor: Hashable {
                 return try .json(Outline(outline: outline, stored: list))
             case .addDomain(let text, let domain):
                 let edit = try text.file.addingRoute(to: domain.service, host: domain.host, port: domain.port)
+                return try .json(Edit(compose: edit.text, line: edit.line))
+            case .setImage(let text, let wish):
+                let edit = try text.file.settingImage(of: wish.service, to: wish.image)
                 return try .json(Edit(compose: edit.text, line: edit.line))
             case .stopLosses(let stack):
                 return try .json([StopLosses.rule] + (try await StopLosses(ofStack: stack, engine).sentences))

@@ -55,6 +55,25 @@ import Testing
         #expect(error?.description.contains(fault) == true, "\(String(describing: error))")
     }
 
+    @Test(arguments: [
+        ("services:\n  web: # a:1\n    image: 'a:1' # a:1\n", "services:\n  web: # a:1\n    image: 'b:2' # a:1\n"),
+        ("services: {ü: {image: a}, web: {image: a}}", "services: {ü: {image: a}, web: {image: b:2}}"),
+    ])
+    func aNewImageChangesNothingElse(text: String, edited: String) throws {
+        #expect(try file(text).settingImage(of: "web", to: "b:2").text == edited)
+    }
+
+    @Test(arguments: [
+        ("services:\n  web: &a\n    image: a\n  other: *a", "b", "without changing something else"),
+        ("services:\n  web:\n    image: a:${TAG}", "b", "3:5: services.web.image comes from a variable"),
+        ("services:\n  web:\n    image: a", "b\n    privileged: true", "without changing something else"),
+        ("services:\n  web:\n    build: .", "b", "gives service web no image"),
+    ])
+    func anImageThatCannotBeSetIsRefused(text: String, image: String, fault: String) {
+        let error = #expect(throws: ComposeError.self) { try file(text).settingImage(of: "web", to: image) }
+        #expect(error?.description.contains(fault) == true, "\(String(describing: error))")
+    }
+
     @Test func `Bound files become configs, and only a writable folder keeps its bind`() throws {
         let mounts = #"["./run.sh:/run.sh", "./conf:/etc/conf:ro", "../files/state:/state", "./data:/data"]"#
         let files = ["run.sh": "#!/bin/sh", "conf/a/x.conf": "1", "../files/state/x.conf": "2", "conf.bak": "3"]
