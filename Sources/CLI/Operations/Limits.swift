@@ -1,6 +1,8 @@
 package import SwarmClient
 
 extension CommandLimits {
+    /// How long `volume use` waits for the report of a restored volume.
+    static let volumeReportSeconds = 30
     /// Files per stack whose keys the managers are asked for.
     static let encryptedFiles = 256
     /// How long a resumed log must stay open before its next loss counts as a new outage.

@@ -1,8 +1,6 @@
 import SwarmClient
 
 extension CommandLimits {
-    /// How long `volume use` waits for the report of a restored volume.
-    static let volumeReportSeconds = 30
     /// Lines of standard input in which `join -` looks for the token.
     static let joinTokenLines = 64
     /// Size of each of those lines.

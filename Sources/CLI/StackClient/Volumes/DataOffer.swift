@@ -5,6 +5,19 @@ import SwarmClient
 
 /// The data that one mount of a slot can continue with, and the command for each. Pure.
 package struct DataOffer: Codable, Hashable {
+    /// The values of a row's `volume use`. Without a volume and a backup, the mount continues empty.
+    package struct Choice: Codable, Hashable, Sendable {
+        /// The service's ID.
+        package var service: String
+        package var slot: UInt64
+        package var target: String
+        package var needsForce: Bool
+        /// `NODE/NAME`, with the node's ID.
+        package var volume: String?
+        package var backup: String?
+        package var repository: String?
+    }
+
     struct Row: Codable, Hashable {
         var data: String
         var place = ""
@@ -12,6 +25,8 @@ package struct DataOffer: Codable, Hashable {
         var size = ""
         /// Empty if the data cannot be chosen now.
         var command: String
+        /// Nil unless the command is `volume use`.
+        var choice: Choice?
     }
 
     var title: String
@@ -30,20 +45,26 @@ package struct DataOffer: Codable, Hashable {
             "swarmctl volume use \(mount.slotName) \(choice)" + (namesMount ? " --mount \(mount.Target)" : "")
                 + (mount.NeedsForce ? " --force" : "")
         }
+        func choice(volume: String? = nil, backup: Docker.VolumeBackup? = nil) -> Choice {
+            Choice(
+                service: mount.ServiceID, slot: mount.Slot, target: mount.Target, needsForce: mount.NeedsForce,
+                volume: volume, backup: backup?.ID, repository: backup?.Repository)
+        }
         for found in mount.Candidates {
             let isPresent = !mount.Missing && found.NodeID == mount.NodeID && found.Name == mount.Volume
             // A new node may have the host name of a lost one.
             let isUnique = !mount.Candidates.contains { $0.Node == found.Node && $0.NodeID != found.NodeID }
             var text = command("\(isUnique ? found.Node : found.NodeID)/\(found.Name)")
-            if found.Kind == .copy, found.Relation == .same, !mount.Missing {
-                text = "swarmctl volume move \(found.Name) \(found.Node)"
-            }
+            let isMove: Bool = found.Kind == .copy && found.Relation == .same && !mount.Missing
+            if isMove { text = "swarmctl volume move \(found.Name) \(found.Node)" }
+            let isOpen: Bool = !isPresent && found.NodeReady
             rows.append(
                 Row(
                     data: isPresent ? "present volume" : found.summary,
                     place: found.Node + (found.NodeReady ? "" : " (down)"),
                     time: found.Time.map(BackupText.localTime) ?? "", size: found.Size.map(Humanize.size) ?? "",
-                    command: isPresent || !found.NodeReady ? "" : text))
+                    command: isOpen ? text : "",
+                    choice: isOpen && !isMove ? choice(volume: "\(found.NodeID)/\(found.Name)") : nil))
         }
         let own = backups.Backups.filter { $0.Volume == mount.Volume }.reversed()
         var lineages: Set<String?> = []
@@ -57,9 +78,9 @@ package struct DataOffer: Codable, Hashable {
                     data: backup.Live ? "backup, live" : "backup", place: backup.Repository,
                     time: BackupText.localTime(backup.Time),
                     size: backup.Size.map { Humanize.size(Int64(clamping: $0)) } ?? "",
-                    command: command("--backup \(BackupText.short(backup.ID))")))
+                    command: command("--backup \(BackupText.short(backup.ID))"), choice: choice(backup: backup)))
         }
-        rows.append(Row(data: "empty volume", command: command("--empty")))
+        rows.append(Row(data: "empty volume", command: command("--empty"), choice: choice()))
         if own.count > shown.count { notes.append("`swarmctl volume ls --backups` lists earlier backups.") }
         if let node = mount.MayRunOn {
             notes.append(

@@ -96,30 +96,13 @@ struct VolumeUseCommand: ClusterCommand {
         for line in await engine.offers(for: wanted, among: all).flatMap(\.lines) { Console.line(line) }
     }
 
-    /// Restores under another name first, so that a running task stops only once its next data is complete.
     private func use(backup: String, _ query: [(String, String)], _ engine: EngineClient) async throws {
-        let plan = try await engine.useVolume(query + [("empty", "1"), ("dry-run", "1")])
-        let name = "\(plan.Volume)-restored-\(LocalTime.now.rfc3339.prefix(19).filter { $0.isNumber || $0 == "T" })"
-        var arguments = ["\(plan.NodeID)/\(plan.Mount.Volume)", "--at=\(backup)", "--as=\(name)"]
-        if let from { arguments.append("--from=\(from)") }
-        try await VolumeRestoreCommand.parse(arguments + (dryRun ? ["--dry-run"] : [])).run(engine)
-        if dryRun { return try await follow(plan, as: "that backup", engine) }
-        let choice = plan.Mount.query + [("volume", "\(plan.NodeID)/\(name)")] + (force ? [("force", "1")] : [])
-        let end = ContinuousClock.now + .seconds(CommandLimits.volumeReportSeconds)
-        while true {
-            let chosen: Docker.VolumeChosen
-            do {
-                chosen = try await engine.useVolume(choice)
-            } catch let failure as CommandFailure where failure.httpStatus == 404 && ContinuousClock.now < end {
-                try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds))
-                continue
-            } catch var failure as CommandFailure {
-                failure.message +=
-                    "\nThe backup is restored: `swarmctl volume use \(service) \(plan.Node)/\(name)` tries again"
-                throw failure
-            }
-            return try await follow(chosen, as: "that backup", engine)
+        let chosen = try await engine.useBackup(query, isDryRun: dryRun) { volume, name in
+            var arguments = [volume, "--at=\(backup)", "--as=\(name)"]
+            if let from { arguments.append("--from=\(from)") }
+            try await VolumeRestoreCommand.parse(arguments + (dryRun ? ["--dry-run"] : [])).run(engine)
         }
+        try await follow(chosen, as: "that backup", engine)
     }
 
     private func follow(_ chosen: Docker.VolumeChosen, as data: String, _ engine: EngineClient) async throws {

@@ -246,6 +246,12 @@ extension ProblemSurvey {
         quote(gaps.map(\.task), in: &problem)
         problem.remedies = [problem.task == nil ? service.tasksRemedy : service.logRemedy]
         if let remedy = service.checkRemedy(for: gaps.map(\.task)) { problem.remedies = [remedy] }
+        if gaps.contains(where: {
+            [.volumeMissing, .volumeRenamed, .volumeNodeUnavailable].contains($0.task.status.cause)
+        }) {
+            problem.remedies.append(
+                Docker.Remedy("See the data that it can continue with", .useVolume, service.spec.name))
+        }
         if let waiting = gaps.first(where: { $0.task.status.cause == .folderUnavailable })?.task {
             for node in nodes where node.hostname == waiting.status.causeSubject && node.spec.availability != .active {
                 problem.remedies.append(

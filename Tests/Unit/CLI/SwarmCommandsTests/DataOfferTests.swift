@@ -32,6 +32,9 @@ import Testing
         let offer = DataOffer(mount, backups: .init(Backups: backups, Warnings: []), namesMount: true)
         let choices = ["n2/old", "--backup b6", "--backup b5", "--backup b4", "--backup b2", "--empty"]
         #expect(offer.rows.map(\.command) == [""] + choices.map { "swarmctl volume use db.1 \($0) --mount /d --force" })
+        let values = offer.rows.map { row in row.choice.map { $0.volume ?? $0.backup ?? "empty" } }
+        #expect(values == [nil, "id2/old", "b6", "b5", "b4", "b2", "empty"])
+        #expect(offer.rows.compactMap(\.choice).allSatisfy { $0.needsForce && $0.target == "/d" && $0.service == "s" })
     }
 
     @Test func aRemovalNamesWhatIsLeft() throws {
