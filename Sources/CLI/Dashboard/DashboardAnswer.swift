@@ -1,6 +1,8 @@
+import AsyncHTTPClient
 import DockerSchema
 import NIOCore
 import NIOHTTP1
+import SwarmClient
 
 /// An HTTP response. The connection is closed after it.
 struct DashboardAnswer: Sendable {
@@ -8,6 +10,8 @@ struct DashboardAnswer: Sendable {
         case whole([UInt8])
         /// Streamed until the client disconnects.
         case stream(AsyncThrowingStream<[UInt8], any Error>)
+        /// Framed, so that the browser notices if it is cut.
+        case download(HTTPClientResponse.Body, length: Int64?)
         /// Served after an upgrade of the connection, whose handshake replaces ``head``.
         case socket(@Sendable (DashboardSocket) async -> Void)
     }
@@ -45,4 +49,11 @@ struct DashboardAnswer: Sendable {
                 + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
         ),
     ]
+}
+
+extension CommandFailure {
+    /// The message of an error, without the API's request in a refusal, which the page's user has never seen.
+    static func pageText(of error: any Error) -> String {
+        text(of: error).replacing(#/\b(?:GET|HEAD|POST|PUT|DELETE) /\S* is refused to /#, with: "This is refused to ")
+    }
 }

@@ -1,3 +1,4 @@
+import AsyncHTTPClient
 import NIOCore
 import NIOHTTP1
 import SwarmClient
@@ -7,6 +8,8 @@ struct DashboardRequest: Sendable {
     var body: [UInt8] = []
     /// The client's IP address.
     var address = ""
+    /// Replaces the ``body`` of a `PUT`.
+    var upload: DashboardUpload?
 }
 
 /// Serves one request, then closes the connection. A disconnect cancels the work for the request.
@@ -15,10 +18,15 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
 
     private let answer: @Sendable (DashboardRequest) async -> DashboardAnswer
     private let bodyLimit: @Sendable (DashboardRequest) -> Int
+    /// Set while its body is collected.
     private var request: DashboardRequest?
+    private var upload: DashboardUpload?
+    /// Whether the whole request has arrived.
+    private var isComplete: Bool = false
+    private var isAnswered: Bool = false
     private var work: Task<Void, Never>?
 
-    /// - Parameter bodyLimit: the number of bytes beyond which the connection is closed without an answer.
+    /// - Parameter bodyLimit: the number of bytes beyond which a request is refused. Uploads have none.
     init(
         bodyLimit: @escaping @Sendable (DashboardRequest) -> Int,
         _ answer: @escaping @Sendable (DashboardRequest) async -> DashboardAnswer
@@ -37,25 +45,65 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard work == nil else { return }
+        guard !isComplete else { return }
         switch unwrapInboundIn(data) {
         case .head(let head):
-            request = DashboardRequest(head: head, address: context.remoteAddress?.ipAddress ?? "")
+            var request = DashboardRequest(head: head, address: context.remoteAddress?.ipAddress ?? "")
+            guard head.method == .PUT else {
+                self.request = request
+                return
+            }
+            let length: Int64? = head.headers.first(name: "content-length").flatMap { Int64($0) }
+            upload = DashboardUpload(length: length, on: context.channel)
+            request.upload = upload
+            Self.closeWhenIdle(context.channel)
+            respond(to: head, on: context.channel) { [answer, request] in await answer(request) }
         case .body(let bytes):
+            upload?.add(bytes)
             request?.body += bytes.readableBytesView
-            if request.map({ $0.body.count > bodyLimit($0) }) == true {
-                request = nil
-                context.close(promise: nil)
-            }
+            guard let request, case let limit = bodyLimit(request), request.body.count > limit else { return }
+            self.request = nil
+            let text = "this request is too large: the dashboard takes at most \(Humanize.size(Int64(limit)))"
+            respond(to: request.head, on: context.channel) { .text(text, .payloadTooLarge) }
         case .end:
+            isComplete = true
+            upload?.finish()
+            if isAnswered { return context.close(promise: nil) }
             guard let request else { return }
-            let channel = context.channel
-            work = Task { [answer] in
-                // Browsers may close a connection at any time.
-                try? await DashboardConnection.send(await answer(request), to: request.head, on: channel)
-                channel.close(promise: nil)
-            }
+            respond(to: request.head, on: context.channel) { [answer] in await answer(request) }
         }
+    }
+
+    private func respond(
+        to head: HTTPRequestHead, on channel: any Channel, _ answer: @escaping @Sendable () async -> DashboardAnswer
+    ) {
+        let here = NIOLoopBound(self, eventLoop: channel.eventLoop)
+        work = Task {
+            // Browsers may close a connection at any time.
+            try? await DashboardConnection.send(await answer(), to: head, on: channel)
+            channel.eventLoop.execute { here.value.close(channel) }
+        }
+    }
+
+    /// Lets a browser that is still sending finish first, because a reset connection would hide the answer.
+    private func close(_ channel: any Channel) {
+        isAnswered = true
+        upload?.discard()
+        if isComplete { return channel.close(promise: nil) }
+        channel.eventLoop.scheduleTask(in: .seconds(DashboardLimits.lingerSeconds)) { channel.close(promise: nil) }
+    }
+
+    private static func closeWhenIdle(_ channel: any Channel) {
+        channel.eventLoop.execute {
+            let watch = IdleStateHandler(allTimeout: .seconds(DashboardLimits.transferIdleSeconds))
+            // It fails only for a closed channel.
+            try? channel.pipeline.syncOperations.addHandler(watch, position: .first)
+        }
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard event is IdleStateHandler.IdleStateEvent else { return context.fireUserInboundEventTriggered(event) }
+        context.close(promise: nil)
     }
 
     /// Writes with backpressure.
@@ -63,10 +111,13 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
         if case .socket(let serve) = answer.body {
             return try await DashboardSocket.upgrade(channel, for: head, goesOn: answer.goesOn, serve)
         }
+        if case .download(let body, let length) = answer.body {
+            return try await send(body, length: length, in: answer, to: head, on: channel)
+        }
         try await channel.writeAndFlush(answer.head).get()
         guard head.method != .HEAD else { return }
         switch answer.body {
-        case .socket: break
+        case .socket, .download: break
         case .whole(let bytes): try await channel.writeAndFlush(ByteBuffer(bytes: bytes)).get()
         case .stream(let pieces):
             do {
@@ -75,13 +126,38 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
                     try await channel.writeAndFlush(ByteBuffer(bytes: piece)).get()
                 }
             } catch {
-                let line = try DashboardLine(problem: CommandFailure.text(of: error)).bytes
+                let line = try DashboardLine(problem: CommandFailure.pageText(of: error)).bytes
                 try await channel.writeAndFlush(ByteBuffer(bytes: line)).get()
             }
         }
     }
 
+    /// Sends a download. After an error, the connection closes short of the length, or without the last chunk.
+    private static func send(
+        _ body: HTTPClientResponse.Body, length: Int64?, in answer: DashboardAnswer, to head: HTTPRequestHead,
+        on channel: any Channel
+    ) async throws {
+        var answer: DashboardAnswer = answer
+        let isChunked: Bool = length == nil && head.version != .http1_0
+        if let length { answer.fields.append(("Content-Length", "\(length)")) }
+        if isChunked { answer.fields.append(("Transfer-Encoding", "chunked")) }
+        closeWhenIdle(channel)
+        try await channel.writeAndFlush(answer.head).get()
+        for try await piece in body where piece.readableBytes > 0 {
+            guard answer.goesOn() else { return }
+            var framed: ByteBuffer = piece
+            if isChunked {
+                framed = ByteBuffer(string: String(piece.readableBytes, radix: 16) + "\r\n")
+                framed.writeImmutableBuffer(piece)
+                framed.writeString("\r\n")
+            }
+            try await channel.writeAndFlush(framed).get()
+        }
+        if isChunked { try await channel.writeAndFlush(ByteBuffer(string: "0\r\n\r\n")).get() }
+    }
+
     func channelInactive(context: ChannelHandlerContext) {
+        upload?.discard()
         work?.cancel()
         context.fireChannelInactive()
     }

@@ -22,7 +22,8 @@ extension EngineClient {
                 if let failure = await deployment.run().failure { throw failure }
                 continuation.yield(Array("{\"done\":true}\n".utf8))
             } catch {
-                continuation.yield(with: Result { try DashboardLine(problem: CommandFailure.text(of: error)).bytes })
+                continuation.yield(
+                    with: Result { try DashboardLine(problem: CommandFailure.pageText(of: error)).bytes })
             }
             continuation.finish()
         }

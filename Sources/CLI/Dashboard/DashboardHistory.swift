@@ -1,6 +1,7 @@
 import AccessSchema
 import DockerSchema
 import Operations
+import Primitives
 import SourceSchema
 import StackClient
 import SwarmClient
@@ -30,13 +31,24 @@ struct DashboardHistory: Codable, Hashable {
         var state: String
     }
 
+    /// The rollback that undoes a failed deployment.
+    struct Undoing: Codable, Hashable {
+        var revision: UInt64
+        /// Set if a new image may have converted its data.
+        var caution: String?
+    }
+
+    /// The audited actions of each preview and edit, which change nothing.
+    private static let reads: Set<String> = ["stack files read", "stack env read"]
+
     /// Newest first.
     var revisions: [Revision]
     var source: SourceView?
     var previews: [SourceView]
-    /// Newest first, and the ID of the running or last one.
+    /// Newest first, and the ID of the running or last one, unless that has failed and the stack has changed since.
     var deployments: [Deployment] = []
     var presentDeployment: String?
+    var undoing: Undoing?
     var maintenance: Docker.MaintenanceState?
     /// The URLs at which the front door serves the stack.
     var addresses: [String] = []
@@ -78,12 +90,32 @@ struct DashboardHistory: Codable, Hashable {
         drift = source.map { $0.Drift.isEmpty || differences.isEmpty ? $0.Drift : differences } ?? []
         self.source = source
         self.previews = previews
-        self.activity = activity.reversed().map { entry in
+        let shown: [AccessJSON.AuditEntry] = activity.filter { !$0.Refusal.isEmpty || !Self.reads.contains($0.Action) }
+        self.activity = shown.suffix(DashboardLimits.auditEntries).reversed().map { entry in
             var plain = entry
             plain.Detail = ChangeWords.plain(auditDetail: entry.Detail)
             var row = AuditListing.row(plain)
             if plain != entry { row["Digests"] = entry.Detail }
             return row
+        }
+    }
+
+    /// - Parameters:
+    ///   - views: newest first.
+    ///   - revisions: newest first.
+    mutating func add(deployments views: [DeploymentView], of revisions: [AccessJSON.Revision]) {
+        if views.isEmpty { return }
+        deployments = views.map { Deployment(view: $0, state: DeploymentText.state(of: $0)) }
+        let present: DeploymentView = views.present
+        presentDeployment = present.ID
+        guard present.isFinished, present.Phase != "succeeded", !present.RolledBack, let newest = revisions.first
+        else { return }
+        if newest.Failed != nil || newest.Partial == true {
+            undoing = revisions.dropFirst().first { $0.RollbackTarget == true }.map { Undoing(revision: $0.Number) }
+        } else if let end = present.EndedAt.flatMap({ Timestamp(rfc3339: $0) }),
+            let since = Timestamp(rfc3339: newest.Since), end < since
+        {
+            presentDeployment = nil
         }
     }
 }
@@ -107,7 +139,7 @@ extension EngineClient {
             try await get(["stacks", name, "revisions"], as: [AccessJSON.Revision].self)
         }
         let sources = try await sources()
-        let log = try await auditLog([("stack", name), ("tail", "\(DashboardLimits.auditEntries)")])
+        let log = try await auditLog([("stack", name), ("tail", "\(DashboardLimits.searchedAuditEntries)")])
         var source = sources.first { $0.Stack == name }
         if source != nil {
             let whole = try await unlessMissing { try await get(["stacks", name, "source"], as: SourceView.self) }
@@ -119,10 +151,9 @@ extension EngineClient {
             activity: log.Entries, networks: try await networkNames())
         let services = Set(revisions?.first?.Services.compactMap(\.Name) ?? [])
         history.addresses = try await addresses(ofServices: services)
-        let deployments: [DeploymentView] = try await get(["stacks", name, "deployments"])
-        if !deployments.isEmpty {
-            history.deployments = deployments.map { .init(view: $0, state: DeploymentText.state(of: $0)) }
-            history.presentDeployment = deployments.present.ID
+        history.add(deployments: try await get(["stacks", name, "deployments"]), of: revisions ?? [])
+        if let number = history.undoing?.revision {
+            history.undoing?.caution = await caution(aboutReturning: name, to: number)
         }
         history.maintenance = try await maintenance(ofStack: name)
         return history

@@ -24,9 +24,10 @@ enum DashboardRoute: Hashable {
     /// A nil value removes the variable.
     case variables(stack: String), setVariable(stack: String, name: String, value: String?)
     case outdated(stack: String, asks: Bool)
-    case change(DashboardChange)
+    case change(DashboardChange), remedy(DashboardRemedy)
     case upkeep(DashboardUpkeep), roles(DashboardRoles)
     case people(DashboardPeople), setup(DashboardSetup), editor(DashboardEditor), apps(DashboardApps)
+    case files(DashboardFiles), transfer(DashboardFiles.Transfer)
     case logInAs(name: String, password: String, code: String?, stays: Bool), logOut
     case changeLogin(AccessJSON.LoginChange)
     /// The user of a one-time link, and the choice of a password with it.
@@ -64,7 +65,7 @@ enum DashboardRoute: Hashable {
     /// Returns nil for an unknown route, or an invalid query or body.
     ///
     /// - Parameter path: without the query.
-    init?(_ method: String, _ path: String, _ query: DashboardQuery, _ body: [UInt8]) {
+    init?(_ method: String, _ path: String, _ query: DashboardQuery, _ body: [UInt8], upload: DashboardUpload? = nil) {
         let words = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst().map(String.init)
         guard !words.isEmpty, words.dropFirst().allSatisfy(DashboardRoute.isID) else { return nil }
         let rest = Array(words.dropFirst())
@@ -78,6 +79,9 @@ enum DashboardRoute: Hashable {
             case (_, "provider"): DashboardSignOn(method, rest, body).map { .provider($0) }
             case (_, "setup"): DashboardSetup(method, rest, query, body).map { .setup($0) }
             case (_, "editor"): DashboardEditor(method, rest, query, body).map { .editor($0) }
+            case (_, "files"): DashboardFiles(method, rest, query).map { .files($0) }
+            case (_, "transfer"): DashboardFiles.Transfer(method, rest, query, upload).map { .transfer($0) }
+            case (_, "remedy"): DashboardRemedy(method, rest, query, body).map { .remedy($0) }
             case (_, "apps"): DashboardApps(method, rest, query, body).map { .apps($0) }
             case ("GET", _): DashboardRoute.reading(words, query)
             case ("POST", _): DashboardRoute.posting(words, body)

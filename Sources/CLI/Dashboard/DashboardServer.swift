@@ -1,3 +1,4 @@
+import AsyncHTTPClient
 package import ClusterModel
 import DashboardPage
 import DockerSchema
@@ -22,6 +23,7 @@ package final class DashboardServer: Sendable {
     let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let shells = DashboardShells()
+    private let downloads = Mutex(DashboardDownloads())
     private let start = ContinuousClock.now
     /// The path and query of the URL that opens the dashboard.
     package let link: String
@@ -111,11 +113,16 @@ package final class DashboardServer: Sendable {
         let query = DashboardQuery(parts.count > 1 ? parts[1] : "")
         // `HEAD` is answered as `GET` is, and the connection leaves out the body. It does not use up the link.
         let isHead = request.head.method == .HEAD
-        let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
+        let route = DashboardRoute(
+            isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body, upload: request.upload)
         var caller = DashboardCaller(
             request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster, proxies: proxies)
         // A WebSocket takes no headers.
         if caller.wish == .shell { caller.pageKey = query["key"] ?? "" }
+        if case .transfer(.download(let ticket))? = route {
+            if isHead { return .text("a download's URL works once, so it takes no HEAD", .methodNotAllowed) }
+            caller.pageKey = downloads.withLock { $0.pageKey(of: ticket) } ?? caller.pageKey
+        }
         return await answer(route, caller)
     }
 
@@ -163,7 +170,30 @@ package final class DashboardServer: Sendable {
         } catch {
             let status = (error as? CommandFailure)?.dashboardStatus ?? 502
             // A 401 comes from a registry, and must not look like the dashboard's own.
-            return .text(CommandFailure.text(of: error), .init(statusCode: status == 401 ? 502 : status))
+            return .text(CommandFailure.pageText(of: error), .init(statusCode: status == 401 ? 502 : status))
+        }
+    }
+
+    private func answer(
+        _ transfer: DashboardFiles.Transfer, _ caller: DashboardCaller, at seat: DashboardSeat
+    ) async throws -> DashboardAnswer {
+        switch transfer {
+        case .upload(let place, let condition, let upload):
+            let body = upload.body { !seat.hasEnded && self.access.withLock { $0.use(caller, at: self.now) } }
+            return try .json(
+                try await place.files(seat.engine).upload(
+                    body, bytes: upload.length, to: place.path, replacing: condition.replacement))
+        case .issueTicket(let place):
+            // A browser does not show why a download has failed, so the page learns here of a missing file or right.
+            _ = try await place.files(seat.engine).list(place.path, limit: 1)
+            let ticket: String = DashboardGuard.secret()
+            try downloads.withLock { try $0.issue(ticket, for: place, pageKey: caller.pageKey, seat: seat, at: now) }
+            return try .json(["url": "transfer/\(ticket)"])
+        case .download(let ticket):
+            guard let place = downloads.withLock({ $0.redeem(ticket, seat: seat, at: now) }) else {
+                return .text("this URL works once: press Download again", .notFound)
+            }
+            return try await place.attachment(seat.engine)
         }
     }
 
@@ -227,6 +257,9 @@ package final class DashboardServer: Sendable {
         case .provider(let request): return try await request.answer(at: seat)
         case .setup(let request): return try await request.answer(at: seat)
         case .editor(let request): return try await request.answer(at: seat)
+        case .files(let request): return try await request.answer(at: seat)
+        case .transfer(let transfer): return try await answer(transfer, caller, at: seat)
+        case .remedy(let request): return try await request.answer(at: seat)
         case .apps(let request): return try await request.answer(at: seat)
         case .changeLogin(let change): return try await changeLogin(change, caller, at: seat)
         }

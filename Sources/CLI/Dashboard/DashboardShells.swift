@@ -30,7 +30,7 @@ final class DashboardShells: Sendable {
                     try self.reserve()
                     defer { self.count.withLock { $0 -= 1 } }
                     ending.exit = try await ShellBridge(shell, socket, address).run(size)
-                } catch { ending.problem = CommandFailure.text(of: error) }
+                } catch { ending.problem = CommandFailure.pageText(of: error) }
                 socket.end(with: (try? DockerJSON.text(ending)) ?? "{}")
             })
     }

@@ -7,6 +7,19 @@ package enum DashboardLimits {
     static let requestSeconds: Int64 = 10
     /// Size of a request from a browser that is logged in, such as a compose file or a config in JSON.
     static let draftBytes = 8 << 20
+    /// Time for which the rest of a request is discarded after an early answer. Browsers read only once they have sent.
+    static let lingerSeconds: Int64 = 10
+    /// Idle timeout of an upload or a download.
+    static let transferIdleSeconds: Int64 = 120
+    /// Size of an upload's buffer, beyond which its connection stops reading.
+    static let uploadBufferBytes = 1 << 20
+    /// Validity of a download's URL, and the unused ones of one login.
+    static let downloadTicketSeconds: Int64 = 60
+    static let pendingDownloads = 100
+    /// Entries on one page of a folder.
+    static let listedFiles = 200
+    /// Size of a file in the text editor.
+    static let editedBytes = 1_000_000
     /// Log lines that the dashboard shows initially, and the most that it shows on request or catches up on.
     static let lines = 100
     static let missedLines = 2_000
@@ -18,6 +31,8 @@ package enum DashboardLimits {
     static let repositories = 500
     /// Entries of the audit log on a stack's page.
     static let auditEntries = 20
+    /// Entries among which they are chosen, because the page leaves out the reads of previews.
+    static let searchedAuditEntries = 200
     /// Concurrent seats, and how long one lasts: at most, and without a request. A visible page keeps asking.
     static let sessions = 100
     static let sessionSeconds: Int64 = 24 * 3600

@@ -1,4 +1,5 @@
 // Changes to the cluster. Each asks first, with what it costs and the command that does the same.
+import {editImage} from "./editor.js";
 import {box, button, command, commandLine, count, element, put, say} from "./elements.js";
 import {look} from "./page.js";
 import {post, read} from "./requests.js";
@@ -18,9 +19,10 @@ export function dialog(title, className, ...children) {
 // `inputs` are [label, element] pairs or other parts of the form. `cost`, `same` and `wish` get the values of its enabled
 // fields by name. Instead of `cost`, `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the
 // answer into a notice and its mood, and `done` gets the answer too. `consent` is the text of a box that appears once a
-// refusal names --allow-loss; its value is `allowsLoss`.
+// refusal names --allow-loss; its value is `allowsLoss`. `path` may be a function of the values. If `instead` returns true
+// for them, it has done the work, and nothing is sent.
 export function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds, consent,
-  outcome = warnings => [warnings.join("\n"), "busy"]}) {
+  instead, outcome = warnings => [warnings.join("\n"), "busy"]}) {
   const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
   const problem = element("p", {role: "alert"});
   const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb), cancel = button("Cancel", () => node.close());
@@ -37,13 +39,14 @@ export function act({title, verb, path, same, inputs = [], cost, asksCost, wish 
     event.preventDefault();
     // Disabling the button would drop the keyboard focus.
     if (submit.ariaBusy === "true") return;
+    if (instead?.(values())) return node.close();
     submit.ariaBusy = "true";
     // Closing the dialog does not take the request back.
     put(cancel, "Close");
     const patience = setTimeout(
       () => tell(waiting?.(values()) ?? "The managers have not answered yet.", ""), silentMilliseconds);
     try {
-      const answer = await (await post(path, wish(values()), undefined, seconds)).json();
+      const answer = await (await post(typeof path === "function" ? path(values()) : path, wish(values()), undefined, seconds)).json();
       say(...outcome(answer));
       node.close();
       done?.(answer);
@@ -84,12 +87,19 @@ export function scale(service) {
   });
 }
 
+// A stack's service gets another image through its file, or else the next deployment would undo the change.
 export function updateImage(service) {
+  const prefix = `${service.Stack}_`, isInFile = image => service.Stack && service.Name.startsWith(prefix) && image !== service.Image;
   act({
     title: `Update ${service.Name}`, verb: "Update", path: `services/${service.ID}/image`,
     inputs: [["Image", element("input", {name: "image", required: true, spellcheck: false, value: service.Image})]],
-    same: ({image}) => command("service", "update", "--image", image, service.Name),
-    cost: () => "If the image, or what its tag points to, is another one, "
+    same: ({image}) => isInFile(image) ? command("stack", "edit", service.Stack) : command("service", "update", "--image", image, service.Name),
+    instead({image}) {
+      if (isInFile(image)) editImage(service.Stack, service.Name.slice(prefix.length), image);
+      return isInFile(image);
+    },
+    cost: ({image}) => isInFile(image) ? `The editor opens the file of ${service.Stack} with this image, and you deploy it there.`
+      : "If the image, or what its tag points to, is another one, "
       + `${isJob(service) ? "the job changes" : "all tasks are replaced"}. ${service.Pace}`,
     waiting: ({image}) => `The managers ask the registry of ${image} for its digest.`,
   });
@@ -101,10 +111,11 @@ export const restart = service => act({
   cost: () => `All tasks are replaced. ${service.Pace}`,
 });
 
-export const rollBack = service => act({
+// `advice` is the purpose of the remedy that has led here.
+export const rollBack = (service, advice) => act({
   title: `Roll back ${service.Name}`, verb: "Roll back", path: `services/${service.ID}/rollback`,
   same: () => command("service", "rollback", service.Name),
-  cost: () => `The service returns to what it was before its last update, with the image ${service.Former}. `
+  cost: () => (advice ? `${advice}.\n` : "") + `The service returns to what it was before its last update, with the image ${service.Former}. `
     + "Tasks that differ from that are replaced."
     + (service.UpdateState?.startsWith("rollback") ? " That update was itself a rollback: the version that it took back returns." : ""),
 });

@@ -3,6 +3,7 @@ import {act} from "./actions.js";
 import {curves} from "./curves.js";
 import {dataTab} from "./data.js";
 import {button, command, element, heading, link, put, section} from "./elements.js";
+import {filesTab} from "./files.js";
 import {deploymentsTab, historyTab, siteLinks, sourcePart, storySeconds} from "./history.js";
 import {imagesTab, updateImagesButton} from "./images.js";
 import {logs} from "./logs.js";
@@ -54,10 +55,12 @@ function overviewTab(stack, closed) {
 const logsTab = ({name}, closed) => ({parts: [Object.assign(logs({stack: name}, name, closed), {className: "tall"})]});
 
 // A tab has `parts`, and optionally `show(stack)`. Its streams and timers end with the signal that it is created with.
+// One with `follow()` stays open while only the rest of the address changes.
 const stackTabs = name => [
   {word: "", title: "Overview", create: overviewTab}, {word: "deployments", title: "Deployments", create: deploymentsTab},
   ...onlyIf(mayDeploy(name), () => ({word: "logs", title: "Logs", create: logsTab})),
   {word: "variables", title: "Variables", create: variablesTab}, {word: "updates", title: "Updates", create: imagesTab},
+  ...onlyIf(mayDeploy(name), () => ({word: "files", title: "Files", create: filesTab})),
   {word: "data", title: "Data", create: dataTab}, {word: "history", title: "History", create: historyTab},
 ];
 
@@ -116,16 +119,18 @@ export function stackView(closed, name) {
     parts: [heading(name, ...controls), stopped, upkeep.banner, list, problem, panel],
     // An unknown tab, or one that the user may not see, is the overview.
     turnTo(word) {
+      if (tab?.follow && tab.word === word) return tab.follow();
       const index = Math.max(0, tabs.findIndex(item => item.word === word)), end = new AbortController();
       const chosen = list.children[index], hadFocus = [list, panel].some(part => part.contains(document.activeElement));
       tab?.end.abort();
-      tab = {...tabs[index].create(stack, AbortSignal.any([closed, end.signal])), end};
+      tab = {...tabs[index].create(stack, AbortSignal.any([closed, end.signal])), end, word};
       panel.replaceChildren(...tab.parts);
       panel.setAttribute("aria-labelledby", chosen.id);
       for (const item of list.children) [item.ariaSelected, item.tabIndex] = item === chosen ? ["true", 0] : ["false", -1];
       if (hadFocus) chosen.focus();
       document.title = `${name} · ${tabs[index].title} · Swarm`;
     },
+    hasDraft: () => tab?.hasDraft?.(),
     show(cluster) {
       stack.services = cluster.services.filter(row => row.Stack === name);
       const names = new Set(stack.services.map(row => row.Name));

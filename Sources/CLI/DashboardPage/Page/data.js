@@ -4,15 +4,17 @@ import {scaled} from "./curves.js";
 import {
   box, button, clock, command, commandLine, element, field, link, longField, put, rowButton, section, table,
 } from "./elements.js";
+import {filesAddress} from "./files.js";
 import {address, changeSeconds, post, read} from "./requests.js";
 import {isAdmin, onlyIf} from "./rights.js";
 
 export const backupSeconds = 6 * 3600;
-const shownBackups = 20;
+const firstBackups = 20;
 
 const isFolder = item => item.name.startsWith("/");
 const placeOf = item => `${item.nodeID}/${item.name}`;
-const shortBackup = id => id.slice(0, 8);
+export const fileSize = bytes => scaled(bytes, 1000, ["B", "kB", "MB", "GB", "TB"]);
+export const shortBackup = id => id.slice(0, 8);
 // An image's volume has 64 digits as its name.
 export const shortVolume = name => name.replace(/^([\da-f]{12})[\da-f]{52}$/, "$1…");
 
@@ -52,12 +54,14 @@ function restoreStack(name, backup, done) {
   });
 }
 
-const backupTable = restore => table([
+const backupTable = (stack, restore) => table([
   {title: "Time", text: row => clock(row.Time), mood: () => "name"}, {title: "Data", isLong: true, text: row => shortVolume(row.Volume)},
   field("Node", "Node"), {title: "Kind", text: row => (row.Scheduled ? "scheduled" : "manual") + (row.Live ? ", live" : "")},
-  {title: "Size", text: row => row.Size === undefined ? "" : scaled(row.Size, 1000, ["B", "kB", "MB", "GB", "TB"])},
+  {title: "Size", text: row => row.Size === undefined ? "" : fileSize(row.Size)},
   longField("Repository", "Repository"), {title: "ID", text: row => shortBackup(row.ID)},
-  {title: "", parts: row => [rowButton("Restore stack", shortBackup(row.ID), () => restore(row.ID))]},
+  {title: "", parts: row => [
+    Object.assign(link("Files", filesAddress(stack, {store: row.Volume, backup: row.ID}), "button"), {ariaLabel: `Files of ${shortBackup(row.ID)}`}),
+    rowButton("Restore stack", shortBackup(row.ID), () => restore(row.ID))]},
 ], "No backups were found.", row => row.Repository + row.ID);
 
 export function dataTab({name}, closed) {
@@ -78,21 +82,27 @@ export function dataTab({name}, closed) {
       rowButton("Back up", item.name, () => backUp(data.items.find(row => placeOf(row) === placeOf(item)), data.repositories, refresh)))},
   ], `Its services have no volumes${isAdmin() ? " or folders" : ""}.`, placeOf);
   const restore = backup => restoreStack(name, backup, refresh);
-  const list = backupTable(restore), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
+  const list = backupTable(name, restore), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
   const [gaps, hint] = [0, 1].map(() => element("p", {className: "faint"}));
   const first = box("card", element("p", {}, "The cluster makes no backups yet. ", link("Set up backups", "#/settings/backups")));
-  const undo = button("Undo restore", () => restore()), saved = section("Backups", [undo], first, list, hint, line);
+  const undo = button("Undo restore", () => restore()), more = Object.assign(button("", null, "more"), {hidden: true});
+  const saved = section("Backups", [undo], first, list, more, hint, line);
+  function listBackups(all, number) {
+    list.show(all.slice(0, number));
+    put(more, `Show earlier backups (${all.length - number})`);
+    more.hidden = all.length <= number;
+    more.onclick = () => listBackups(all, 2 * number);
+  }
   items.hidden = saved.hidden = list.hidden = true;
   async function showBackups(signal) {
     put(hint, "Reading the repositories…");
     const {Backups, Warnings} = await read(address("backups", {name}), changeSeconds, signal), newest = Backups.reverse().find(itemOf);
     if (!Warnings.length) backups = Backups;
     items.show(data.items);
-    list.show(Backups.slice(0, shownBackups));
+    listBackups(Backups, firstBackups);
     list.hidden = false;
     put(problem, Warnings.join("\n"));
-    put(hint, (Backups.length > shownBackups ? `These are the newest ${shownBackups} of ${Backups.length}. ` : "")
-      + (newest ? "This shows how a single one would be restored beside the present data:" : ""));
+    put(hint, newest ? "This shows how a single one would be restored beside the present data:" : "");
     // A volume that is in use cannot be restored under its own name.
     put(line, newest ? command("volume", "restore", "--dry-run", "--at", shortBackup(newest.ID), "--as", `${newest.Volume}-restored`,
       `${itemOf(newest).node}/${newest.Volume}`) : "");

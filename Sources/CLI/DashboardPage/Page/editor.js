@@ -30,6 +30,12 @@ export function openEditor(draft) {
   location.hash = "#/deploy";
 }
 
+// Opens a stack's editor with another image for the service of that key.
+export function editImage(stack, service, image) {
+  offeredDraft = {newImage: {service, image}};
+  location.hash = `#/deploy/${encodeURIComponent(stack)}`;
+}
+
 export function takeOfferedDraft() {
   const draft = offeredDraft;
   offeredDraft = {};
@@ -42,7 +48,7 @@ function onEnter(fields, action) {
 }
 
 const editorInput = properties => element("input", {spellcheck: false, autocomplete: "off", autocapitalize: "off", ...properties});
-const modeOf = name => /\.ya?ml$/.test(name) ? "yaml" : /(^|\.)(env|ini|properties)$/.test(name) ? "properties" : "null";
+export const modeOf = name => /\.ya?ml$/.test(name) ? "yaml" : /(^|\.)(env|ini|properties)$/.test(name) ? "properties" : "null";
 
 // One CodeMirror for all files of a stack. `open` fills it, once the library is loaded.
 export function fileEditor(onChange) {

@@ -73,15 +73,19 @@ export function stacksView(closed) {
 
 export const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
 
-const rollBackStack = (name, revision, source, done) => act({
-  title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done,
+const rollBackStack = (name, revision, source, done, caution) => act({
+  title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done, isHarmful: Boolean(caution),
   same: ({allowsLoss}) => command("stack", "rollback", ...allowsLoss ? ["--allow-loss"] : [], "--to", revision.number, name),
   wish: ({allowsLoss}) => ({name, revision: revision.number, allowsLoss}),
   consent: "Roll back anyway, even if that leaves the database half migrated",
-  cost: () => [...revision.subject ? [`The stack returns to the commit "${revision.subject}" by ${revision.committer}.`] : [],
+  cost: () => [...caution ? [`${caution}.`] : [], ...revision.subject ? [`The stack returns to the commit "${revision.subject}" by ${revision.committer}.`] : [],
     ...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
     ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),
 });
+
+// Returns to the revision that has worked before a failed deployment.
+export const undoDeployment = ({name, story: {revisions, source, undoing}, refresh}) =>
+  rollBackStack(name, revisions.find(row => row.number === undoing.revision), source, refresh, undoing.caution);
 
 function toggleFollowing(name, source, done) {
   const [verb, cost] = source.State === "paused" ? ["Resume", `The head of ${source.Branch} is deployed, and so are later commits.`]
@@ -124,7 +128,7 @@ const tookText = ({CreatedAt, EndedAt}) => EndedAt && shownSeconds(new Date(Ende
 const deployedCommit = ({Commit, CommitSubject}) => commitText(Commit && {Commit, Subject: CommitSubject});
 
 // One deployment. Its steps and log are folded away once it has succeeded.
-function deploymentPart(name, refresh) {
+function deploymentPart(name, refresh, rollBack) {
   let shown = null;
   const about = facts(), warnings = element("p", {className: "cost busy"}), error = element("p", {className: "cost bad"});
   const steps = table([
@@ -137,13 +141,15 @@ function deploymentPart(name, refresh) {
   const details = element("details", {}, element("summary", {}, mayDeploy(name) ? "Steps and log" : "Steps"), steps, log);
   const stop = button("Stop deploying", () => cancelDeployment(shown, refresh));
   const retry = button("Retry", () => retryDeployment(shown, refresh));
-  const part = section("Deployment", mayDeploy(name) ? [stop, retry] : [], box("card story", about, warnings, error), details);
-  return Object.assign(part, {hidden: true, tabIndex: -1, show(deployment) {
+  const undo = button("Roll back", rollBack);
+  const part = section("Deployment", mayDeploy(name) ? [stop, undo, retry] : [], box("card story", about, warnings, error), details);
+  return Object.assign(part, {hidden: true, tabIndex: -1, show(deployment, isUndoable) {
     part.hidden = !deployment;
     if (!deployment) return;
     const {ID, CreatedAt, EndedAt, Phase, Message = ""} = deployment;
     if (ID !== shown?.ID) details.open = Phase !== "succeeded";
     [shown, stop.hidden, retry.hidden] = [deployment, Boolean(EndedAt), !deployment.CanRetry];
+    undo.hidden = !isUndoable;
     about.show([["State", deployment.state], ["Commit", deployedCommit(deployment)],
       ["Author", authorText(deployment.CommitAuthor, deployment.Author)], ["Started", clock(CreatedAt)], ["Took", tookText(deployment)]]);
     about.querySelector("dd").className = `state ${phaseMoods[Phase] ?? "busy"}`;
@@ -192,7 +198,7 @@ export function deploymentsTab(stack) {
   // The ID of the deployment that the user has chosen, if it is not the running or last one.
   let chosen = null;
   const choose = id => { chosen = id === stack.story.presentDeployment ? null : id; show(stack); details.focus(); };
-  const details = deploymentPart(stack.name, () => { chosen = null; stack.refresh(); });
+  const details = deploymentPart(stack.name, () => { chosen = null; stack.refresh(); }, () => undoDeployment(stack));
   const list = table([
     {title: "Started", text: row => clock(row.CreatedAt), mood: () => "name"},
     {title: "State", isLong: true, text: row => row.state, mood: row => `state ${phaseMoods[row.Phase] ?? "busy"}`},
@@ -205,19 +211,22 @@ export function deploymentsTab(stack) {
     breaking(siteLinks(row.Deployed?.Addresses ?? []))},
   ], "", row => row.Stack);
   const skipped = element("p", {className: "faint"}), previewPart = section("Previews", [], previews, skipped);
+  const changed = element("p", {className: "card"}, "The stack was rolled back or changed after its last deployment. ",
+    link("Show its revisions", `${stackAddress(stack.name)}/history`));
   const listPart = section("Recent deployments", [], list);
   function show({story}) {
-    listPart.hidden = !story || story.deployments.length === 1;
+    listPart.hidden = !story || story.deployments.length === 1 && Boolean(story.presentDeployment);
+    changed.hidden = !story?.deployments.length || Boolean(story.presentDeployment);
     put(skipped, story?.source?.SkippedPreviews.join("\n") ?? "");
     previewPart.hidden = !story?.previews.length && !skipped.textContent;
     if (!story) return;
     const all = story.deployments.map(({view, state}) => ({...view, state}));
     const shown = all.find(row => row.ID === chosen) ?? all.find(row => row.ID === story.presentDeployment);
-    details.show(shown);
+    details.show(shown, story.undoing && shown?.ID === story.presentDeployment);
     list.show(all.map(row => ({...row, isShown: row === shown})));
     previews.show(story.previews);
   }
-  return {parts: [details, listPart, previewPart], show};
+  return {parts: [changed, details, listPart, previewPart], show};
 }
 
 export function historyTab(stack) {

@@ -1,16 +1,35 @@
 // The data that a service's waiting tasks can continue with.
-import {box, commandLine, element, field, longField, section, table} from "./elements.js";
-import {read} from "./requests.js";
+import {act} from "./actions.js";
+import {backupSeconds} from "./data.js";
+import {box, button, element, field, longField, section, table} from "./elements.js";
+import {sentences} from "./remedies.js";
+import {post, read} from "./requests.js";
+import {onlyIf} from "./rights.js";
 
 // Nodes measure volumes and managers read repositories for each answer.
 const offerMilliseconds = 15000;
 
+const isEmpty = choice => !choice.volume && !choice.backup;
+const verbOf = choice => isEmpty(choice) ? "Start empty" : "Use";
+
+const useData = ({data, place, choice, command}, done) => act({
+  title: isEmpty(choice) ? "Start with an empty volume" : `Continue with the ${data} (${place})`, verb: verbOf(choice), path: "remedy/data",
+  isHarmful: isEmpty(choice) || choice.needsForce, seconds: backupSeconds, same: () => command, wish: () => choice, outcome: sentences, done,
+  inputs: onlyIf(choice.needsForce, () => element("label", {className: "choice bad"}, element("input", {type: "checkbox", required: true}),
+    "The unreachable node is off, so it no longer runs this task")),
+  asksCost: async () => [...await (await post("remedy/data?dry-run=1", choice)).json(),
+    "Nothing is deleted: a volume in the way is kept aside."].join("\n"),
+  waiting: () => choice.backup ? "The cluster is restoring the backup. It goes on if you close this." : undefined,
+});
+
 export function dataOffers(service) {
   const list = box("");
   let askedAt = -Infinity, shown = "";
+  const askSoon = () => { askedAt = -Infinity; };
   const part = offer => {
     const rows = table([field("Data", "data"), longField("Where", "place"), field("Time", "time"), field("Size", "size"),
-      {title: "To continue with it", isLong: true, parts: row => row.command ? [commandLine(row.command)] : []},
+      {title: "", parts: row => onlyIf(row.choice, () => Object.assign(button(verbOf(row.choice), () => useData(row, askSoon)),
+        {ariaLabel: isEmpty(row.choice) ? null : `Use the ${row.data} (${row.place})`}))},
     ], "", row => offer.rows.indexOf(row));
     rows.show(offer.rows);
     return section(offer.title, [], rows, ...offer.notes.map(note => element("p", {className: "faint"}, note)));

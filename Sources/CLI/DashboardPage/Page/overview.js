@@ -5,26 +5,30 @@ import {box, button, clock, command, element, heading, link, match, put, section
 import {lastWords, logs} from "./logs.js";
 import {cluster, lookSoon} from "./page.js";
 import {picture} from "./picture.js";
+import {remedyList} from "./remedies.js";
 import {read, repeat} from "./requests.js";
 import {isAdmin, mayDeploy} from "./rights.js";
 import {deployLink} from "./stacks.js";
 
 const shownEvents = 200, shownTroubles = 8, stepsSeconds = 15;
-const remedyLine = remedy => `${remedy.Purpose}: ${remedy.Command}`;
+
+// A lost node's problem also offers the choice of data for each service that waits for that node.
+const remediesOf = ({Remedies, Consequences}) => [...Remedies, ...Consequences.flatMap(problem => problem.Remedies)
+  .filter(remedy => remedy.Pattern === "volume use <service> <volume>").map(remedy => ({...remedy, Purpose: `For ${remedy.Values[0]}`}))];
 
 // The list of troubles: what, since when, why, and the last lines of the task that failed.
 export function troubles() {
   const list = element("ul", {className: "troubles", ariaLabel: "In trouble"}), more = element("p", {className: "faint"});
   const subject = ({kind, id, name}) => kind === "other" ? element("strong", {}, name) :
     kind === "volume" ? link(`Volume ${name}`, "#/volumes") : link(name, `#/${kind}s/${id}`);
-  const create = item => element("li", {}, box("", subject(item), element("time")), element("p"), lastWords());
+  const create = item => element("li", {}, box("", subject(item), element("time")), element("p"), lastWords(), remedyList());
   return Object.assign(box("", list, more), {show(items) {
     match(list, items.slice(0, shownTroubles), item => item.problem?.ID ?? item.kind + item.id, create, (node, item) => {
-      const [title, why, words] = node.children;
+      const [title, why, words, remedies] = node.children;
       node.className = `card ${item.isFailure ? "failure" : "waiting"}`;
       put(title.lastChild, item.since ? `since ${clock(item.since)}` : "");
-      const remedies = (item.problem?.Remedies ?? []).map(remedyLine);
-      put(why, [item.problem?.Summary, ...item.reasons, ...remedies].filter(Boolean).join("\n"));
+      put(why, [item.problem?.Summary, ...item.reasons].filter(Boolean).join("\n"));
+      remedies.show(item.problem ? remediesOf(item.problem) : []);
       words.show(mayDeploy(cluster.services.find(row => row.ID === item.id)?.Stack) ? item.task : undefined);
     });
     put(more, items.length > shownTroubles ? `and ${items.length - shownTroubles} more: swarmctl status lists all` : "");
@@ -40,10 +44,11 @@ const dismiss = item => act({
 function adviceList() {
   const list = element("ul", {className: "troubles", ariaLabel: "Advice"});
   const create = item => element("li", {className: "card advice"},
-    box("", element("strong", {}, "Advice "), ...isAdmin() ? [button("Dismiss", () => dismiss(item))] : []), element("p"));
+    box("", element("strong", {}, "Advice "), ...isAdmin() ? [button("Dismiss", () => dismiss(item))] : []), element("p"), remedyList());
   return Object.assign(list, {show(items) {
     match(list, items.slice(0, shownTroubles), item => item.ID, create, (node, item) => {
-      put(node.lastChild, [item.Summary, ...item.Details, ...item.Remedies.map(remedyLine)].join("\n"));
+      put(node.children[1], [item.Summary, ...item.Details].join("\n"));
+      node.lastChild.show(item.Remedies);
     });
   }});
 }

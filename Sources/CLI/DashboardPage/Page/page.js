@@ -82,6 +82,8 @@ async function show() {
     get("view").replaceChildren(...view.parts);
     const current = `#/${words[0] === "deploy" ? "stacks" : words[0]}`, title = get("view").querySelector("h1");
     for (const item of get("pages").children) item.ariaCurrent = item.hash === current ? "page" : null;
+    // On a phone, the navigation is one row that scrolls.
+    get("pages").querySelector("[aria-current]")?.scrollIntoView({block: "nearest", inline: "center"});
     document.title = `${title.textContent} · Swarm`;
     if (!isFirst) title.focus({preventScroll: true});
     scrollTo(0, 0);
@@ -133,7 +135,7 @@ export function lookSoon() {
 get("notice-close").onclick = () => say("");
 window.onhashchange = () => {
   if (welcomeSecret() || !get("welcome").hidden) return location.reload();
-  if (view?.hasDraft?.() && !confirm("Leave without deploying? Your text is lost.")) return history.replaceState(null, "", view.hash);
+  if (view?.hasDraft?.() && !confirm("Leave this page? Your text is lost.")) return history.replaceState(null, "", view.hash);
   for (const node of document.querySelectorAll("dialog")) node.close();
   if (get("notice").className !== "bad") say("");
   if (cluster) show().catch(fail);

@@ -29,7 +29,9 @@ export async function ask(path, options = {}, seconds = answerSeconds) {
       : "The dashboard does not answer.");
   });
   if (!answer.ok) {
-    const text = (await answer.text()).trim() || answer.statusText;
+    // The dashboard's own errors are plain text.
+    const isPlain = answer.headers.get("Content-Type")?.startsWith("text/plain");
+    const text = isPlain && (await answer.text()).trim() || `A reverse proxy has answered with status ${answer.status}.`;
     throw Object.assign(new Error(text), {isOut: answer.status === 401, status: answer.status});
   }
   return answer;

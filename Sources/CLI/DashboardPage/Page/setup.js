@@ -26,7 +26,7 @@ export const listedWords = text => text.split(/[\s,]+/).filter(Boolean);
 export const optionWords = (option, ...values) => values.filter(Boolean).flatMap(value => [option, value]);
 const messagePrefixes = {result: "", note: "NOTE: ", warning: "WARNING: "};
 const messageLines = messages => messages.map(({kind, text}) => messagePrefixes[kind] + text);
-const printed = ({messages}) => [messageLines(messages).join("\n"), messages.some(({kind}) => kind === "warning") ? "busy" : "good"];
+export const printed = ({messages}) => [messageLines(messages).join("\n"), messages.some(({kind}) => kind === "warning") ? "busy" : "good"];
 
 // Text to take elsewhere. Browsers allow the clipboard only with HTTPS and on this machine; one click selects it anyway.
 export function copyable(title, text = "") {

@@ -1,6 +1,7 @@
 // The editor that deploys a stack after showing the difference.
 import {domainFields, fileEditor, loadLibrary, takeOfferedDraft, variableFields} from "./editor.js";
 import {box, button, commandLine, element, heading, legible, link, put} from "./elements.js";
+import {failureOffers} from "./remedies.js";
 import {address, changeSeconds, linesOf, post, read} from "./requests.js";
 import {deploysAny, onlyIf} from "./rights.js";
 import {stackAddress} from "./services.js";
@@ -10,7 +11,9 @@ const outlineMilliseconds = 400, nameInUse = 409;
 export const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
 
 const differenceMoods = {"+": "good", "-": "bad", "~": "busy"};
-const differenceLine = text => box(differenceMoods[text.trimStart()[0]] ?? "", text || " ");
+// These only colour the printed lines, as a terminal would.
+const warningMood = text => text.startsWith("WARNING:") ? "warning" : text.includes("would be refused") ? "bad" : undefined;
+const differenceLine = text => box(warningMood(text) ?? differenceMoods[text.trimStart()[0]] ?? "", text || " ");
 
 // Sends the draft, and passes each line of the deployment's progress to `tell`. Throws if it fails.
 async function deploy(draft, closed, tell) {
@@ -34,7 +37,7 @@ function overwriting(source) {
 
 // `edited` is the name of an existing stack, if the editor begins with its text.
 export function deployView(closed, edited = "") {
-  const offered = edited ? {} : takeOfferedDraft();
+  const {newImage, ...fresh} = takeOfferedDraft(), offered = edited ? {} : fresh, ways = failureOffers(closed);
   const name = element("input", {name: "stack", required: true, spellcheck: false, autocapitalize: "off",
     value: edited || offered.name || "", readOnly: edited !== ""});
   const notes = element("p", {className: "busy cost"}), state = element("p", {className: "cost", role: "status"});
@@ -53,7 +56,7 @@ export function deployView(closed, edited = "") {
   const text = () => ({stack: name.value, ...files.main()}), domain = domainFields(text, files);
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name), files),
     box("", variables, domain, overwritten, notes,
-      box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, output, questions, line));
+      box("controls", preview, start, stop, element("label", {}, prune, "Remove what the file lacks")), state, ways, output, questions, line));
   const typed = () => ({name: name.value, ...files.changes(), prune: prune.checked, versions,
     variables: {...name.value === offered.name && offered.replaced, ...variables.values()},
     template: offered.template, agreed: offered.agreed, isRepeated: ownNames.has(name.value)});
@@ -88,6 +91,7 @@ export function deployView(closed, edited = "") {
     if (preview.ariaBusy === "true") return;
     preview.ariaBusy = "true";
     offer(null);
+    ways.open("");
     output.replaceChildren();
     put(line, "");
     tell("", text);
@@ -125,12 +129,15 @@ export function deployView(closed, edited = "") {
       const settle = files.send();
       variables.send();
       [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];
-      const note = text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; };
+      const note = text => { output.append(box(warningMood(text) ?? "", text)); output.scrollTop = output.scrollHeight; };
       const stack = link(draft.name, stackAddress(draft.name));
       try {
         await deploy(draft, AbortSignal.any([closed, waiting.signal]), note);
       } catch (error) {
-        if (!waiting.signal.aborted) throw error;
+        if (!waiting.signal.aborted) {
+          ways.open(draft.name);
+          throw error;
+        }
         return tell("", "The deployment goes on. Look at it, or deploy a corrected text: ", stack);
       } finally { [isDeploying, stop.hidden] = [false, true]; }
       settle();
@@ -147,6 +154,10 @@ export function deployView(closed, edited = "") {
     put(notes, (source.notes ?? []).join("\n"));
     await outline();
     tell("");
+    if (!edited || !newImage) return;
+    const edit = await (await post("editor/image", {...text(), ...newImage})).json();
+    files.replace(edit.compose, edit.line);
+    tell("", `The file now has ${newImage.image}. Show the difference, and deploy it.`);
   });
-  return {parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form], hasDraft: () => !isDeploying && files.isEdited()};
+  return {parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form], show: ways.show, hasDraft: () => !isDeploying && files.isEdited()};
 }

@@ -55,6 +55,41 @@ import Testing
         #expect(row["Summary"] == "another build of web:1, replicas 1 → 2" && row["Digests"] == entry.Detail)
     }
 
+    @Test func `The activity leaves out the reads of previews, unless they were refused`() {
+        let entries =
+            [("stack deploy", ""), ("stack env read", "no right")] + repeatElement(("stack files read", ""), count: 30)
+        let log: [AccessJSON.AuditEntry] = entries.map { action, refusal in
+            var entry = AccessJSON.AuditEntry()
+            entry.Action = action
+            entry.Refusal = refusal
+            return entry
+        }
+        let history = DashboardHistory([], source: nil, previews: [], activity: log, networks: [:])
+        #expect(history.activity.map { $0["Action"] } == ["stack env read", "stack deploy"])
+    }
+
+    @Test func `A failed deployment offers its rollback, and leaves the top after it`() throws {
+        let text = """
+            {"ID": "d1", "Stack": "shop", "Phase": "failed", "Turn": "", "Client": "", "Author": "", "RollsBack": false,
+             "CreatedAt": "2026-01-01T00:00:00Z", "EndedAt": "2026-01-01T00:01:00Z", "RolledBack": false, "Changed": [],
+             "Overtaken": [], "Steps": []}
+            """
+        let failed = try DockerJSON.decode(DeploymentView.self, from: text.utf8)
+        func history(_ revisions: [AccessJSON.Revision]) -> DashboardHistory {
+            var history = DashboardHistory(revisions, source: nil, previews: [], activity: [], networks: [:])
+            history.add(deployments: [failed], of: revisions)
+            return history
+        }
+        var revisions = [try revision(2, "web:2", key: ""), try revision(1, "web:1", key: "")]
+        #expect(history(revisions).presentDeployment == "d1" && history(revisions).undoing == nil)
+        revisions[0].Failed = ["shop_web"]
+        revisions[1].RollbackTarget = true
+        #expect(history(revisions).presentDeployment == "d1" && history(revisions).undoing?.revision == 1)
+        revisions.insert(try revision(3, "web:1", key: ""), at: 0)
+        revisions[0].Since = "2026-01-01T00:02:00Z"
+        #expect(history(revisions).presentDeployment == nil && history(revisions).undoing == nil)
+    }
+
     @Test func `Changes are told in words, with their digests apart`() throws {
         let (old, new) = (String(repeating: "a1", count: 32), String(repeating: "b2", count: 32))
         var source = SourceView(Stack: "shop", Kind: .followed, Branch: "main", State: .deployed)
