@@ -17,6 +17,7 @@ const views = {
   application: ["shop", () => text(".sites") && text(".last-words") && hasCurves()],
   deployments: ["Deployments", () => text(".story").includes("State")],
   variables: ["Variables", () => text("table").includes("MAIL_HOST")],
+  files: ["Files", () => text(".browser table").includes("wal")],
   data: ["Data", () => text("[aria-label=Backups] table").includes("manual")],
   history: ["History", () => text("[aria-label=Revisions] td")],
   services: ["Services", () => text("table").includes("shop_web")],
