@@ -30,7 +30,10 @@ class ServiceGuides(GuideCase):
 
     def test_http(self) -> None:
         sections = ("Routes", "Maintenance page", "Access log", "The client's address")
-        self.follow("docs/apps/proxy.md", *PUBLIC_IMAGES, sections=sections)
+        # The proxy takes a moment to turn its log on, which a reader's typing outlasts.
+        visit = "visit / -o /dev/null"
+        visits = f"until {visit} && swarmctl http logs shop.test | grep GET; do sleep 0.2; done"
+        self.follow("docs/apps/proxy.md", *PUBLIC_IMAGES, (visit, visits), sections=sections)
 
 
 @slow
