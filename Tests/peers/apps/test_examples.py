@@ -40,7 +40,7 @@ class Patroni(Example):
         self.swarmctl("node", "drain", "n5")
         command = ("stack deploy pg", " ".join(self.deploy_command(version=1)))
         environment = os.environ | {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
-        follow(read_page("docs/data/clustered-software.md", [command]), self.source, environment, DEPLOYMENT_SECONDS)
+        follow(read_page("deploy/examples/README.md", [command]), self.source, environment, DEPLOYMENT_SECONDS)
 
     def test_replica_without_its_primary(self) -> None:
         def ready() -> str:

@@ -22,9 +22,9 @@ class Row(StrEnum):
     DISK_WITH_BACKUP = "the disk is lost; there is a backup"
     DISK_ALONE = "the disk is lost; there is nothing else"
     DISK_UNMOUNTED = "the disk was not mounted"
-    RENAMED = "a [protected](../data/volumes.md#protected-volumes) volume has a new name in the stack"
+    RENAMED = "a [protected](volumes.md#when-a-task-waits-for-its-data) volume has a new name in the stack"
     MISTAKE = "rows were deleted by mistake"
-    MANAGERS_RESTORED = "the managers were [restored](#backup-and-restore) from before a move"
+    MANAGERS_RESTORED = "the managers were [restored](#restore-only-the-managers) from before a move"
 
 
 def table() -> list[list[str]]:

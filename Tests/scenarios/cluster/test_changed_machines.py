@@ -211,7 +211,7 @@ class MovingGuide(CaseWithSpareMachine):
             "/etc/fstab": f"{self.folder}/fstab",
             "$ mount ": f"$ mount --fstab {self.folder}/fstab ",
         }
-        steps = read_page("docs/cluster/moving.md", names.items())
+        steps = read_page("docs/cluster/nodes.md", names.items(), ("Move to a larger disk", "Move to another provider"))
         for step in steps:
             if isinstance(step, Command) and not step.text.startswith(("ssh", "swarmctl", "export")):
                 step.text = f"ssh n1 {shlex.quote(step.text)}"

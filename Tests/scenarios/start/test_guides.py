@@ -25,7 +25,8 @@ class Guides(GuideCase):
         self.follow("docs/apps/updates.md", sections=("Release a new version", *rollbacks))
 
     def test_folders(self) -> None:
-        self.follow("docs/data/folders.md")
+        sections = ("Bind mounts", "Turn a folder into a volume", 'Fix "permission denied"')
+        self.follow("docs/data/volumes.md", *PUBLIC_IMAGES, sections=sections)
 
     def test_jobs(self) -> None:
         self.follow("docs/apps/jobs.md")
@@ -86,7 +87,8 @@ class KitGuide(GuideCase):
             self.swarmctl("node", "rm", "--force", node)
         self.swarmctl("init", "--advertise-addr", self.bed.address("n3"), node="n3")
         hosts = [(f"ssh://root@{name}", self.bed.socket(node)) for name, node in machines.items()]
-        steps = read_page("docs/data/recovery-kit.md", [("/mnt/backup", str(self.folder / "backup")), *hosts])
+        names = [("/mnt/backup", str(self.folder / "backup")), *hosts]
+        steps = read_page("docs/data/backups.md", names, ["Try it"]) + read_page("docs/data/restore.md", names)
         loss = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "--dry-run" in step.text)
         follow(steps[:loss], self.folder, self.variables())
         self.kill("n1")
@@ -103,6 +105,6 @@ class NodeGuides(GuideCase):
         self.swarmctl("service", "create", *options, "shop-web:1")
         self.swarmctl("exec", "shop_db.1", "sh", "-c", "echo teapot >/data/orders")
         self.swarmctl("node", "activate", "n1", "n3")
-        self.follow("docs/cluster/nodes.md", ("ssh://root@n2", self.bed.socket("n2")))
+        self.follow("docs/cluster/nodes.md", ("ssh://root@n2", self.bed.socket("n2")), sections=["Replace a node"])
         read = ("exec", "shop_db.1", "cat", "/data/orders")
         self.becomes(lambda: self.swarmctl(*read, must_succeed=False).text, "teapot")

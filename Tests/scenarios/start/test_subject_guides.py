@@ -41,7 +41,8 @@ class VolumesGuide(GuideCase):
     def test_volumes(self) -> None:
         # The page's volume begins on n1.
         self.swarmctl("node", "drain", "n2")
-        steps = read_page("docs/data/volumes.md")
+        sections = ("# Volumes and bind mounts", "Move a volume to another node", "Rename a volume")
+        steps = read_page("docs/data/volumes.md", PUBLIC_IMAGES, sections)
         move = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "volume move" in step.text)
         steps.insert(move, Command("swarmctl node activate n2"))
         follow(steps, self.folder, self.variables())
@@ -54,7 +55,7 @@ class StandbyGuide(GuideCase):
     workers = 2
 
     def test_standby(self) -> None:
-        self.follow("docs/data/failover.md", ("ssh://root@$node", self.bed.socket("$node")))
+        self.follow("docs/data/failover.md", *PUBLIC_IMAGES, ("ssh://root@$node", self.bed.socket("$node")))
         # The page ends with restarting the node, which then gets the next copy.
         (stopped,) = {"n2", "n3"} - {self.swarmctl("service", "ps", *RUNNING_NODES, "shop_web").text}
         self.kill(stopped)
@@ -68,7 +69,13 @@ class BackupsGuide(GuideCase):
     workers = 0
 
     def test_backups(self) -> None:
-        self.follow("docs/data/backups.md", ("/mnt/backup", str(self.folder / "backup")))
+        sections = (
+            "Give a volume its own schedule",
+            "Check a repository for damage",
+            "Read a backup without a cluster",
+        )
+        repository = ("/mnt/archive", str(self.folder / "backup"))
+        self.follow("docs/data/backups.md", *PUBLIC_IMAGES, repository, sections=sections)
 
 
 @slow

@@ -1,5 +1,5 @@
 # Prometheus and Grafana for a cluster whose nodes each have `--metrics-address ADDRESS:9323` among SWARMD_OPTIONS in /etc/swarm/swarmd.conf,
-# with the address by which the other nodes reach them: see docs/cluster/metrics.md.
+# with the address by which the other nodes reach them: see docs/cluster/monitoring.md#prometheus-and-grafana.
 #
 #   GRAFANA_PASSWORD=… swarmctl stack deploy -c compose.yml observe
 services:
