@@ -76,14 +76,16 @@ extension ClusterPort {
         options.kept = KeptLogQuery(nodes: task.nodeID.map { [$0] } ?? [])
         options.kept?.selection.services = [task.serviceID]
         var lines: [String] = []
-        for try await line in logs(of: [task.id], following: nil, options: options) {
-            var text = String(decoding: line.text, as: UTF8.self)
-            if text.last?.isNewline == true { text.removeLast() }
-            // The manager's notice about an unreachable node names no task if it knows none there.
-            if line.stream == .notice, line.task.value == 0 { throw Failure(.unavailable, text) }
-            guard line.task == task.id else { continue }
-            lines.append(text)
-            if lines.count == HistoryLimits.logLines { break }
+        for try await batch in logs(of: [task.id], following: nil, options: options) {
+            for line in batch {
+                var text = String(decoding: line.text, as: UTF8.self)
+                if text.last?.isNewline == true { text.removeLast() }
+                // The manager's notice about an unreachable node names no task if it knows none there.
+                if line.stream == .notice, line.task.value == 0 { throw Failure(.unavailable, text) }
+                guard line.task == task.id else { continue }
+                lines.append(text)
+                if lines.count == HistoryLimits.logLines { return lines }
+            }
         }
         return lines
     }
