@@ -408,4 +408,5 @@ lint: lint-deps ## Check format, imports, pins, generated code, scripts and docu
 	Tests/harness/lint/gates.py
 	Tests/harness/lint/isolation.py
 	Tests/harness/lint/docs.py
+	Tests/harness/lint/manual.py
 	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)

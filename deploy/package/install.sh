@@ -79,7 +79,7 @@ install_folder docs "$doc/manual"
 install_folder deploy/examples "$doc/examples"
 # Links between manual and examples follow the new names. Links to the rest of the source become plain text.
 find "$doc" -name '*.md' -exec sed -i -E -e 's|\.\./\.\./docs/|../manual/|g' -e 's|\.\./deploy/examples/|../examples/|g' \
-    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|deploy|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
+    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|deploy|README|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
 # Keep existing settings.
 [ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/package/swarmd.conf "$root/etc/swarm/swarmd.conf"
 

@@ -61,7 +61,7 @@ class Operation:
     act_on_cluster: Callable[[Testbed], object] | None = None
     # False only if the operation makes no sense for a service, or the manual gives it another result.
     applies: Callable[[Service], bool] = lambda service: True
-    # The fault of docs/reference/limits.md that a service may meet. Its result is reported, and fails nothing.
+    # The fault of Tests/known-faults.md that a service may meet. Its result is reported, and fails nothing.
     known_fault: Callable[[Service], str | None] = lambda service: None
     # The operation that has to precede this one.
     after: str | None = None

@@ -6,7 +6,7 @@ import Testing
 @testable import LoopCore
 @testable import Orchestration
 
-/// Recurring failures of container orchestrators. docs/development/testing.md lists each by its number.
+/// Recurring failures of container orchestrators. Tests/suites.md lists each by its number.
 ///
 /// Each run uses a fresh loop, as if the leader changed constantly.
 @Suite struct ScenarioTests {
