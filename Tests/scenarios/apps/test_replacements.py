@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import time
 
 from harness import IMAGE, PYTHON, ROOT, SUPPORT, TIMEOUT_SECONDS, LabCase, basic, eventually, slow
 from harness.capture import capturing
@@ -82,6 +83,43 @@ class ReplacedFlows(ReplacementCase):
         eventually(lambda: self.expect_no_loss(self.start_client("once", *way)))
         self.inside(self.client_namespace, "nft", "flush chain ip swarm_services among1")
         self.expect_no_loss(self.start_client("once", *way))
+
+
+class DrainTimes(ReplacementCase):
+    """The servers run on n2, and their client on n1."""
+
+    workers, budget_seconds = 1, 60
+    FULL_SECONDS = 2
+
+    def start_servers(self, replicas: int) -> None:
+        deploy = {"replicas": replicas, "placement": {"constraints": ["node.hostname==n2"]}}
+        self.start_stack(replicas, command="httpd -f -h /tmp", deploy=deploy)
+
+    def seconds_to_remove_one(self) -> float:
+        left, began = len(self.running()) - 1, time.monotonic()
+        self.swarmctl("service", "scale", "--detach", f"{self.web}={left}")
+        self.becomes(lambda: len(self.running()), left)
+        return time.monotonic() - began
+
+    def test_a_task_without_clients_stops_early(self) -> None:
+        self.start_servers(5)
+        # A busy machine may need several tries.
+        self.assertTrue(any(self.seconds_to_remove_one() < self.FULL_SECONDS for _ in range(4)))
+
+    def test_a_task_with_a_connection_drains_in_full(self) -> None:
+        self.start_servers(2)
+        for task in self.running():
+            address = task["NetworksAttachments"][0]["Addresses"][0].split("/")[0]
+            script = f"exec 3<>/dev/tcp/{address}/80 && echo connected && read -r"
+            client = self.spawn(["nsenter", f"--net={self.client_namespace}", "bash", "-c", script], text=True)
+            self.assertEqual(client.stdout.readline(), "connected\n")
+        self.assertGreaterEqual(self.seconds_to_remove_one(), self.FULL_SECONDS)
+
+    def test_a_task_whose_address_was_looked_up_drains_in_full(self) -> None:
+        self.start_servers(2)
+        lookup = ("dig", "+short", "@127.0.0.11", "tasks.web")
+        self.becomes(lambda: len(self.inside(self.client_namespace, *lookup).split()), 2)
+        self.assertGreaterEqual(self.seconds_to_remove_one(), self.FULL_SECONDS)
 
 
 @slow
