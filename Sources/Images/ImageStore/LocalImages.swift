@@ -75,6 +75,8 @@ public actor LocalImages {
     var uses: UInt64 = 0
     /// The value of ``uses`` at each image's last mount, by manifest.
     var lastUse: [ContentDigest: UInt64] = [:]
+    /// The configurations of the last ``list()``, by their digest.
+    private var listedConfigs: [ContentDigest: ImageConfig] = [:]
     var makeRoom: (@Sendable () async -> Void)?
     /// Other nodes, as a source of images in addition to registries.
     var peers: (any ImagePeers)?
@@ -222,11 +224,12 @@ public actor LocalImages {
     public func list() async throws -> [ImageSummary] {
         var result: [ImageSummary] = []
         for image in index.sorted {
-            do { result.append(try await summary(of: image)) } catch {
+            do { result.append(try await summary(of: image, config: listedConfigs[image.config.digest])) } catch {
                 // An image may be removed while the others are read.
                 if index.images[image.manifest.digest] != nil { throw error }
             }
         }
+        listedConfigs = Dictionary(result.map { ($0.id, $0.config) }) { first, _ in first }
         return result.sorted { ($0.created ?? .zero, $0.stored) > ($1.created ?? .zero, $1.stored) }
     }
 
@@ -264,11 +267,16 @@ public actor LocalImages {
         return path
     }
 
-    func summary(of image: StoredImage) async throws -> ImageSummary {
+    private func readConfig(of image: StoredImage) async throws -> ImageConfig {
         let bytes = try await blocking { [blobs] in
             try blobs.read(image.config.digest, limit: ImageStoreLimits.maximumConfigBytes)
         }
-        let config = try ImageConfig(decoding: bytes)
+        return try ImageConfig(decoding: bytes)
+    }
+
+    /// - Parameter known: the image's configuration; nil reads it.
+    func summary(of image: StoredImage, config known: ImageConfig? = nil) async throws -> ImageSummary {
+        let config: ImageConfig = if let known { known } else { try await readConfig(of: image) }
         let names = index.references(to: image.manifest.digest)
         return ImageSummary(
             id: image.config.digest, manifest: image.manifest.digest, manifestType: image.manifest.mediaType,

@@ -155,9 +155,9 @@ struct ReferenceIndex: Hashable, Sendable {
     /// match, the lowest manifest digest wins.
     func image(id: ContentDigest) -> StoredImage? {
         images[id]
-            ?? sorted.first {
-                $0.config.digest == id || references(to: $0.manifest.digest).contains { $0.digest == id }
-            }
+            ?? images.values.filter {
+                $0.config.digest == id || names[$0.manifest.digest]?.contains { $0.digest == id } == true
+            }.min { $0.manifest.digest < $1.manifest.digest }
     }
 
     /// Finds an image by reference, id or id prefix, in this order.
