@@ -9,6 +9,8 @@ public import Primitives
 public protocol ContainerPort: Sendable {
     /// All containers, including exited ones, newest first.
     func containers() async throws -> [ContainerDetails]
+    /// The phases of all containers, in no order. Much cheaper than ``containers()``.
+    func phases() async -> [ContainerState.Phase]
     func census() async -> ContainerCensus
     func container(_ name: String) async throws -> ContainerDetails
 

@@ -66,7 +66,7 @@ extension NodeAPI {
 
     func info(_ exchange: Exchange) async throws -> Response {
         let facts = await node.facts()
-        let states = try await containers.containers().map(\.state.phase)
+        let states: [ContainerState.Phase] = await containers.phases()
         var info = Docker.Info()
         let (swarm, volumeWarnings) = try await swarmInfo()
         info.Swarm = swarm

@@ -22,6 +22,8 @@ extension PlainContainers {
         return result
     }
 
+    var phases: [ContainerState.Phase] { engine.all.filter { kept[$0.record.id] != nil }.map { state(of: $0).phase } }
+
     func details(_ id: ContainerID) async throws -> ContainerDetails {
         guard let container = engine[id], let details = await details(container) else {
             throw ContainerNames.unknown("\(id)")

@@ -76,6 +76,12 @@ package struct NodeContainers: ContainerPort {
         return found.sorted { ($1.created, $0.id) < ($0.created, $1.id) }
     }
 
+    package func phases() async -> [ContainerState.Phase] {
+        var phases: [ContainerState.Phase] = await plain.phases
+        for container in tasks.containers { phases.append(await container.phase) }
+        return phases
+    }
+
     /// Returns nil if the image was removed. The container is then shown without the image's settings.
     private func config(of image: String) async -> ImageConfig? {
         image.isEmpty ? nil : try? await images().inspect(image).config

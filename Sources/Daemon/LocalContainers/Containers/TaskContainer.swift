@@ -88,7 +88,7 @@ package struct TaskContainer: Sendable {
 
     private func state(created: Timestamp, _ exit: ExitRecord?) async -> ContainerState {
         let status = record.status.container
-        var state = ContainerState(phase: phase, pid: isRunning ? status?.pid ?? 0 : 0)
+        var state = ContainerState(phase: await phase, pid: isRunning ? status?.pid ?? 0 : 0)
         state.exitCode = isRunning ? 0 : status?.exitCode ?? 0
         state.error = record.status.error
         if let health = status?.health, health != .none {
@@ -97,7 +97,6 @@ package struct TaskContainer: Sendable {
         if isRunning {
             state.isReady = status?.isReady
             let container = tasks.container(of: task.id)
-            if (try? await container?.isPausedByUser(waits: false)) == true { state.phase = .paused }
             state.startedAt = container?.startedAt ?? created
             state.wasOutOfMemory = await container?.hasRunOutOfMemory ?? false
         } else if record.phase == .ended {
@@ -157,12 +156,16 @@ package struct TaskContainer: Sendable {
         }
     }
 
-    private var phase: ContainerState.Phase {
-        switch record.phase {
-        case .accepted, .preparing, .prepared, .starting: .created
-        case .running, .draining, .stopping: .running
-        case .ended: .exited
-        case .removing: .removing
+    var phase: ContainerState.Phase {
+        get async {
+            switch record.phase {
+            case .accepted, .preparing, .prepared, .starting: return .created
+            case .running, .draining, .stopping:
+                let isPaused: Bool? = try? await tasks.container(of: task.id)?.isPausedByUser(waits: false)
+                return isPaused == true ? .paused : .running
+            case .ended: return .exited
+            case .removing: return .removing
+            }
         }
     }
 
@@ -190,7 +193,7 @@ package struct TaskContainer: Sendable {
     ///
     /// - Parameter isForced: kills a running one first. The cluster replaces the task if the service calls for it.
     package func remove(isForced: Bool) async throws {
-        if phase == .created { throw refusal("removed before it has run") }
+        if await phase == .created { throw refusal("removed before it has run") }
         if let running = try? process(), running.process.isAlive {
             guard isForced else { throw refusal("removed while it is running") }
             // The agent may stop and remove the container meanwhile.

@@ -44,6 +44,7 @@ public actor FakeContainers: ContainerPort {
     public init(images: FakeImages) { self.images = images }
 
     public func containers() -> [ContainerDetails] { entries.map(\.details) }
+    public func phases() -> [ContainerState.Phase] { entries.map(\.details.state.phase) }
     public func container(_ name: String) throws -> ContainerDetails { entries[try index(name)].details }
 
     func index(_ name: String) throws -> Int {
