@@ -29,7 +29,11 @@ package struct StackObjects: Sendable {
     package var secrets: [Docker.Payload] = []
     package var configs: [Docker.Payload] = []
     var doorPorts = FrontDoor.ports
-    package var services: [Docker.Service] = []
+    package var services: [Docker.Service] = [] {
+        didSet { places = Dictionary(services.indices.map { (services[$0].Spec.Name, $0) }) { first, _ in first } }
+    }
+    /// The index of each name in ``services``.
+    private var places: [String?: Int] = [:]
     /// The plan's AppArmor profiles that would have no effect in the cluster as it is now.
     var idleProfiles: Set<String> = []
     /// Placeholder IDs of objects that a preview would create, by keys such as `networks/app_default`.
@@ -81,7 +85,7 @@ package struct StackObjects: Sendable {
             .sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
     }
 
-    func service(named name: String) -> Docker.Service? { services.first { $0.Spec.Name == name } }
+    package func service(named name: String) -> Docker.Service? { places[name].map { services[$0] } }
 
     /// - Throws: ``CommandFailure`` for a network, secret or config that is used, external and does not exist.
     func checkExternal(_ plan: StackPlan) throws {

@@ -42,7 +42,7 @@ package struct ExportedStack {
         var (plan, notes) = (plan, [String]())
         plan.labelDependencies()
         for service in plan.services {
-            guard let existing = objects.services.first(where: { $0.Spec.Name == service.spec.name }) else { continue }
+            guard let existing = objects.service(named: service.spec.name) else { continue }
             let written = try objects.wanted(service, resolution: .always).spec(
                 continuing: objects.present(existing).spec)
             notes += differences(existing.Spec, from: written, objects).map {

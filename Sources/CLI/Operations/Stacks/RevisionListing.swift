@@ -25,6 +25,7 @@ package enum RevisionListing {
         return Set(before.keys).union(after.keys).sorted().compactMap { name -> String? in
             switch (before[name], after[name]) {
             case (let old?, let new?):
+                if old == new { return nil }
                 let changes = SpecFields(old, network: network).changes(to: SpecFields(new, network: network))
                     .compactMap(text)
                 return changes.isEmpty ? nil : "\(name): " + changes.joined(separator: ", ")

@@ -137,9 +137,12 @@ extension StackPlan {
             guard let former else { continue }
             // The label depends on values that are not kept.
             let (old, new) = (DecryptedSettings(former.Labels ?? [:]), DecryptedSettings(service.spec.labels))
-            let deployed = SpecFields(former) { $0 }.texts
-            let names = SpecFields(Docker.ServiceSpec(service.spec)) { $0 }.names { name, text in
-                old.contains(name) || new.contains(name) && deployed[name] != text
+            var names: [String] = []
+            if old != DecryptedSettings() || new != DecryptedSettings() {
+                let deployed = SpecFields(former) { $0 }.texts
+                names = SpecFields(Docker.ServiceSpec(service.spec)) { $0 }.names { name, text in
+                    old.contains(name) || new.contains(name) && deployed[name] != text
+                }
             }
             services[index].spec.labels[StackLabels.encrypted] = nil
             services[index].spec.task.container.labels[StackLabels.encrypted] = nil

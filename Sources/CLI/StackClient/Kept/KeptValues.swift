@@ -22,17 +22,19 @@ struct KeptValues {
 
     init(of stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) {
         (self.objects, self.procedures) = (objects, procedures)
+        var services: [Docker.Service] = objects.services
         let named = objects.services.enumerated().map { (index: $0, name: $1.Spec.Name ?? "") }
         for (index, name) in named.sorted(by: { $0.name < $1.name }) where !objects.services[index].isPreDeploy {
             let spec = objects.services[index].Spec
             guard spec.Labels?[StackLabels.namespace] == stack, var container = spec.TaskTemplate?.ContainerSpec
             else { continue }
             replace(in: &container, labels: spec.Labels ?? [:], of: String(name.trimmingPrefix("\(stack)_")))
-            self.objects.services[index].Spec.TaskTemplate?.ContainerSpec = container
+            services[index].Spec.TaskTemplate?.ContainerSpec = container
             let list = spec.Labels?[StackLabels.encrypted] ?? ""
             let others = list.split(separator: ",").filter { !Self.replaced.contains(String($0.prefix { $0 != "." })) }
             shown += others.map { "\($0) of \(name)" }
         }
+        self.objects.services = services
         // The cluster does not know which of a hook's values were decrypted.
         let hasEncrypted = objects.services(of: stack).contains { $0.Spec.Labels?[StackLabels.encrypted] != nil }
         for (index, procedure) in procedures.enumerated() {
