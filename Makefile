@@ -342,6 +342,7 @@ bench-%:
 	@Tests/benchmarks/$*.py $(RELEASE)
 
 bench-everyday: newest-deps build ## Time what users type, beside Docker, Nomad and Podman.
+bench-wide: newest-deps build ## Time every everyday command and page at two sizes, beside Docker.
 bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.
 bench-raft: newest-deps build raft-bench ## Measure replicated writes, compared with etcd.
 bench-control: deps build control-bench ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.

@@ -67,7 +67,7 @@ def check_peers(are_optional: bool) -> None:
     if PEERS not in ("0", "1"):
         fail(f"PEERS is 0 or 1, not {PEERS}")
     if not WITH_PEERS and not are_optional:
-        fail("PEERS=0 is only for the benchmarks api, build, everyday, pull, raft and run")
+        fail("PEERS=0 is only for the benchmarks api, build, everyday, pull, raft, run and wide")
 
 
 def as_installed(programs: Path) -> Path:

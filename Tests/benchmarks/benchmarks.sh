@@ -20,7 +20,7 @@ for name; do
     start=$SECONDS
     case $name in
     snapshot) baseline=none ;;
-    control | failover | freezes | growth | move | rollout | standby) baseline=${BASELINE:-none} ;;
+    control | failover | freezes | growth | move | rollout | standby | wide) baseline=${BASELINE:-none} ;;
     *) baseline=${BASELINE:-} ;;
     esac
     # The timeout runs inside the namespaces, so that the benchmark gets SIGTERM and can clean up.

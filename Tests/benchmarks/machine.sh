@@ -1,5 +1,5 @@
 #!/bin/bash
-# machine.sh FOLDER CGROUP COMMAND...: the first process of a machine of everyday.py, in new namespaces. The machine has no route
+# machine.sh FOLDER CGROUP COMMAND...: the first process of a machine of machines.py, in new namespaces. The machine has no route
 # out, and keeps what it writes to /etc and /var/lib in FOLDER. With DEBIAN set, it sees that folder's /usr over the host's.
 set -eu
 home=$1 group=$2

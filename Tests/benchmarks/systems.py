@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from cluster import UnixConnection, setting
 
@@ -19,6 +19,8 @@ Command = tuple[str, ...]
 ADDRESS = os.environ["ADDRESS"]
 REGISTRY = "127.0.0.1:5000"
 IMAGE = f"{REGISTRY}/web:1"
+HOST = "web.test"
+ORDERS: dict[str, dict[str, Any]] = {"default": {}, "stop-first": {"update_config": {"order": "stop-first"}}}
 LIMIT_SECONDS = 240
 UPDATED = setting("UPDATED", 10, 2)
 LISTED = setting("LISTED", 1000, 20)
@@ -110,6 +112,10 @@ def start_docker() -> list[subprocess.Popen[bytes]]:
 def run_and_exec(client: str) -> Figures:
     return {"`run --rm`, ms": 1000 * run(client, "run", "--rm", IMAGE, "true"),
             "`exec`, ms": 1000 * run(client, "exec", "resting", "true")}
+
+
+def routed_row(order: str) -> str:
+    return f"an update of {UPDATED} servers behind a route{f', `{order}`' if ORDERS[order] else ''}, s"
 
 
 class Cluster(ABC):
@@ -270,6 +276,21 @@ class Swarm(Docker):
         os.environ["DOCKER_HOST"] = f"unix://{self.engine}"
         return [spawn("swarmd")]
 
+    def route(self, order: str) -> Figures:
+        def deploy(version: int) -> float:
+            service = {"image": IMAGE, "command": PROGRAMS["servers"], "environment": {"VERSION": str(version)},
+                       "x-http": {"host": HOST, "port": 80}, "deploy": {"replicas": UPDATED} | ORDERS[order]}
+            Path("routed.yml").write_text(json.dumps({"services": {"web": service}}))
+            return run(self.client, "stack", "deploy", "-c", "routed.yml", "routed")
+
+        deploy(1)
+        former = self.running("routed")
+        seconds = deploy(2)
+        self.expect("routed", UPDATED, besides=former)
+        urlopen(Request(f"http://{ADDRESS}/", headers={"Host": HOST}), timeout=LIMIT_SECONDS).close()
+        self.clear("routed")
+        return {routed_row(order): seconds}
+
 
 class Nomad(Cluster):
     client, listing = "nomad", ("job", "status")
@@ -309,6 +330,11 @@ class Nomad(Cluster):
     def updating(self, name: str) -> Command:
         return self.job(name, {name: UPDATED}, self.UNPAUSED, version="2")
 
+    def route(self, order: str) -> Figures:
+        """Nomad has no reverse proxy, so both rows get its update of plain servers."""
+        [seconds] = self.update("servers").values()
+        return {routed_row(order): seconds}
+
     def deploying(self, stack: str) -> Command:
         return self.job(stack, REPLICAS, {"MaxParallel": 1})
 
@@ -332,8 +358,8 @@ class Podman:
         return run_and_exec("podman")
 
 
-def main() -> None:
-    system = {kind.__name__: kind for kind in (Swarm, Docker, Nomad, Podman)}[sys.argv[1]]()
+def serve(system: object) -> None:
+    """Starts the machine's registry, and answers each line of the input by the system's method of that name."""
     Path("registry.yml").write_text(json.dumps({
         "version": "0.1", "http": {"addr": REGISTRY}, "log": {"level": "error", "accesslog": {"disabled": True}},
         "storage": {"filesystem": {"rootdirectory": "/var/lib/registry"}}}))
@@ -344,4 +370,5 @@ def main() -> None:
         print(json.dumps(getattr(system, step)(*arguments) if hasattr(system, step) else {}), flush=True)
 
 
-main()
+if __name__ == "__main__":
+    serve({kind.__name__: kind for kind in (Swarm, Docker, Nomad, Podman)}[sys.argv[1]]())
