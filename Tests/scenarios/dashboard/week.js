@@ -4,7 +4,7 @@ const {address, ask, read} = await import("./requests.js");
 const {stack} = given;
 const noDialog = () => until("the end of the dialog", () => !document.querySelector("dialog"));
 const names = () => all(".browser td[data-title=Name]").map(node => node.innerText);
-const seeNames = (...wanted) => until(`the files ${wanted}`, () => !all(".browser")[0].inert && names().join() === wanted.join());
+const seeNames = (...wanted) => until(`the files ${wanted}`, () => !all(".browser .table")[0].inert && names().join() === wanted.join());
 
 async function shoot(name) {
   if (document.getElementById("markup")) throw new Error(`${location.hash} has a user's markup`);

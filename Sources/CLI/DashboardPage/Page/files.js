@@ -130,7 +130,6 @@ export function filesTab({name: stack}, closed) {
     reading?.abort();
     reading = new AbortController();
     const signal = AbortSignal.any([closed, reading.signal]), place = folder, page = cursors.at(-1);
-    view.inert = true;
     try {
       const {Entries, Total, Next} = await read(address("files/list", {...place, after: page?.after}), changeSeconds, signal);
       const first = page?.first ?? 0, end = first + Entries.length;
@@ -145,7 +144,7 @@ export function filesTab({name: stack}, closed) {
       put(state, "");
       put(problem, error.message);
     }
-    [view.inert, view.hidden] = [false, false];
+    list.inert = view.hidden = false;
   }
 
   function showTimes(backups) {
@@ -199,6 +198,8 @@ export function filesTab({name: stack}, closed) {
     put(line, command("volume", "files", ...folder.backup ? ["--backup", shortBackup(folder.backup)] : [],
       `${store.Node && !folder.backup ? `${store.Node}/` : ""}${store.Name}:${folder.path}`));
     cursors = [];
+    // The former folder's rows stay until the new ones arrive, but cannot be used.
+    list.inert = true;
     readBackups();
     if (folder.backup || !store.ReadRefusal) return refresh();
     reading?.abort();
