@@ -111,7 +111,7 @@ class TransfersOfTheDashboard(FileCase):
 @unittest.skipUnless(shutil.which("chromium"), "there is no chromium: make client-deps")
 @unittest.skipUnless(shutil.which("restic") and POSTGRES.exists(), "needs restic and PostgreSQL: make test-deps")
 class WeekInTheBrowser(FileCase):
-    budget_seconds = 300
+    budget_seconds = 400
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -170,15 +170,26 @@ class WeekInTheBrowser(FileCase):
         self.swarmctl("push", "box:2")
         self.deploy({"services": {"web": self.site()}, "volumes": {"uploads": {}}})
         self.browse("image")
-        self.assertIn('"image": "box:2"', self.swarmctl("stack", "files", self.name, f"{self.name}.yml").stdout)
+        self.assertIn('"image": "box:2"', self.swarmctl("stack", "files", self.name).stdout)
 
-    def test_a_task_without_its_data_continues_with_a_backup_or_empty(self) -> None:
+    def test_a_renamed_volume_continues_with_its_data_or_empty(self) -> None:
         self.deploy({"services": {"web": self.site()}, "volumes": {"uploads": {}}})
         self.shell("echo teapot >/uploads/photo")
-        self.back_up(f"{self.name}_uploads")
-        for story, volume, files in ("backup", "second", "photo"), ("empty", "third", ""):
-            self.shell("touch /uploads/later")
+        for story, volume, files in ("volume", "second", "photo"), ("empty", "third", ""):
+            (former,) = self.tasks(f"{self.name}_web")
             renamed = {"services": {"web": self.site(volumes=[f"{volume}:/uploads"])}, "volumes": {volume: {}}}
             self.deploy(renamed, "--detach")
             self.browse(story)
-            self.becomes(lambda: self.shell("ls /uploads"), files)
+            self.becomes(lambda: [task["ID"] == former["ID"] for task in self.tasks(f"{self.name}_web")], [False])
+            self.assertEqual(self.shell("ls /uploads"), files)
+
+    def test_the_task_of_a_lost_node_continues_with_a_backup(self) -> None:
+        self.deploy({"services": {"web": self.site()}, "volumes": {"uploads": {}}})
+        self.swarmctl("service", "update", "--constraint-rm", "node.hostname == n2", f"{self.name}_web")
+        self.shell("echo teapot >/uploads/photo")
+        self.back_up(f"{self.name}_uploads")
+        self.shell("touch /uploads/later")
+        self.kill("n2")
+        self.addCleanup(self.start, "n2")
+        self.browse("lost")
+        self.becomes(lambda: self.shell("ls /uploads"), "photo")

@@ -37,7 +37,7 @@ function pick(name, content) {
 
 async function edit(name) {
   await press(`Edit ${name}`);
-  const mirror = await until("the editor", () => all("dialog .CodeMirror")[0]?.CodeMirror);
+  const mirror = await until("the editor", () => all(".CodeMirror")[0]?.CodeMirror);
   mirror.replaceRange("edited ", {line: 0, ch: 0});
   return mirror;
 }
@@ -48,18 +48,16 @@ async function deployDraft() {
   await press("Deploy");
 }
 
-async function continueWith(button, verb, same) {
-  await openStack("Overview");
-  await until("the remedy", () => text(".remedies").includes("Choose its data"), 90);
-  await press("Choose its data");
-  await see("#view", "waits for its data");
-  await until("the offer", () => all("td button").find(node => (node.ariaLabel ?? node.innerText).startsWith(button)), 60)
-    .then(async node => { await shoot(`${given.story}-offers`); node.click(); });
-  await see(".cost", "will continue on n2");
+async function continueWith(offer, verb, same) {
+  const button = await until("the offer", () => all("td button").find(node => (node.ariaLabel ?? node.innerText).startsWith(offer)), 60);
+  await shoot(`${given.story}-offers`);
+  button.click();
+  await see(".cost", "will continue on");
   await see(".command", same);
+  all("[type=checkbox]")[0]?.click();
   await shoot(given.story);
   await press(verb);
-  await see("#notice", "continues on n2", 90);
+  await see("#notice", "continues on", 90);
 }
 
 const stories = {
@@ -68,7 +66,7 @@ const stories = {
     await openVolume("data");
     await see(".banner", "running database shop_db");
     pick("dump.sql", "");
-    await see("dialog", "can destroy its data");
+    await see("form", "can destroy its data");
     await press("Upload");
     await shoot("database");
     // Without the checked box, the dialog has stayed.
@@ -92,7 +90,7 @@ const stories = {
     await press("Shell in shop_db.1");
     await until("the focus in the shell", () => document.activeElement.matches(".screen textarea"));
     await enter("psql -U postgres -v ON_ERROR_STOP=1 -f /import/dump.sql; exit $((40 + $?))");
-    await see("dialog [role=status]", "40", 60);
+    await see("[role=status]", "40", 60);
   },
   async picture() {
     await devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath: given.downloads});
@@ -127,7 +125,7 @@ const stories = {
     await see(".ways .remedies", "Roll back", 90);
     await shoot("failed");
     await press("Show the log");
-    await see("dialog .log", "/gone");
+    await see(".log", "/gone");
     await shoot("log");
     await press("Close");
     await noDialog();
@@ -153,7 +151,7 @@ const stories = {
     }
     (await edit("latin")).replaceRange("€", {line: 0, ch: 0});
     await press("Save");
-    await see("dialog [role=alert]", "Latin-1 has no €");
+    await see("[role=alert]", "Latin-1 has no €");
     window.confirm = () => true;
     await press("Close");
     await noDialog();
@@ -165,11 +163,11 @@ const stories = {
     const [{Name: store, NodeID: node}] = await read(`files/stores?name=${stack}`);
     await ask(address("transfer", {store, node, path: "/raced", replace: true}), {method: "PUT", body: "another"});
     await press("Save");
-    await see("dialog [role=alert]", "Nothing was saved");
+    await see("[role=alert]", "Nothing was saved");
     await press("Close");
     await noDialog();
     pick("raced", "other");
-    await see("dialog", "This replaces raced");
+    await see("form", "This replaces raced");
     await press("Replace");
     await noDialog();
 
@@ -200,8 +198,20 @@ const stories = {
     await deployDraft();
     await see("[role=status]", "Deployed", 90);
   },
-  backup: () => continueWith("Use the backup", "Use", "--backup"),
-  empty: () => continueWith("Start empty", "Start empty", "--empty"),
+  async volume() {
+    await openStack("Overview");
+    await continueWith("Use the volume", "Use", `n2/${stack}_uploads`);
+  },
+  async empty() {
+    await openStack("Overview");
+    await continueWith("Start empty", "Start empty", "--empty");
+  },
+  async lost() {
+    await see(".remedies", `Choose its data\nFor ${stack}_web`, 120);
+    await shoot("lost-node");
+    all(".remedies .offered").find(node => node.innerText.includes(`${stack}_web`)).firstChild.click();
+    await continueWith("Use the backup", "Use", "--backup");
+  },
 };
 
 await see("h1", "Cluster");

@@ -8,6 +8,7 @@ import {deploymentsTab, historyTab, siteLinks, sourcePart, storySeconds} from ".
 import {imagesTab, updateImagesButton} from "./images.js";
 import {logs} from "./logs.js";
 import {maintenance} from "./maintenance.js";
+import {stackOffers} from "./offers.js";
 import {troubles} from "./overview.js";
 import {cluster as known} from "./page.js";
 import {address, read, repeat} from "./requests.js";
@@ -36,13 +37,14 @@ function nodeHost() {
 }
 
 function overviewTab(stack, closed) {
-  const trouble = troubles(), list = serviceTable("This stack has no services."), source = sourcePart(stack);
+  const trouble = troubles(), offers = stackOffers(), list = serviceTable("This stack has no services."), source = sourcePart(stack);
   const sites = element("ul", {className: "sites"}), addresses = Object.assign(section("Addresses", [], sites), {hidden: true});
   return {
-    parts: [trouble, addresses, source, section("Services", [], list), curves({stack: stack.name}, closed)],
+    parts: [trouble, offers, addresses, source, section("Services", [], list), curves({stack: stack.name}, closed)],
     show({services, story, troubles}) {
       list.show(services);
       trouble.show(troubles);
+      offers.show(services);
       if (!story) return;
       const items = addressList(story.addresses, services).map(part => element("li", {}, part));
       if (sites.textContent !== items.map(item => item.textContent).join("")) sites.replaceChildren(...items);

@@ -1,13 +1,15 @@
 // The data that a service's waiting tasks can continue with.
 import {act} from "./actions.js";
 import {backupSeconds} from "./data.js";
-import {box, button, element, field, longField, section, table} from "./elements.js";
+import {box, button, element, field, longField, match, section, table} from "./elements.js";
 import {sentences} from "./remedies.js";
 import {post, read} from "./requests.js";
-import {onlyIf} from "./rights.js";
+import {isAdmin, onlyIf} from "./rights.js";
 
 // Nodes measure volumes and managers read repositories for each answer.
-const offerMilliseconds = 15000;
+const offerMilliseconds = 15000, noOfferMilliseconds = 4000;
+// The services of one stack whose offers are asked for.
+const askedServices = 5;
 
 const isEmpty = choice => !choice.volume && !choice.backup;
 const verbOf = choice => isEmpty(choice) ? "Start empty" : "Use";
@@ -40,11 +42,19 @@ export function dataOffers(service) {
   };
   return Object.assign(list, {hidden: true, show(isWaiting) {
     list.hidden = !isWaiting;
-    if (!isWaiting || performance.now() - askedAt < offerMilliseconds) return;
+    if (!isWaiting || performance.now() - askedAt < (shown === "[]" ? noOfferMilliseconds : offerMilliseconds)) return;
     askedAt = performance.now();
     read(`services/${service}/data`).then(update, error => {
       shown = "";
       list.replaceChildren(element("p", {className: "bad"}, error.message));
     });
   }});
+}
+
+// The offers for a stack's services. A new task may wait for its data while the former one serves, which is no problem yet.
+export function stackOffers() {
+  const list = box("");
+  const mayWait = row => isAdmin() && (row.Short || row.UpdateState === "updating");
+  return Object.assign(list, {show: services =>
+    match(list, services.filter(mayWait).slice(0, askedServices), row => row.ID, row => dataOffers(row.ID), node => node.show(true))});
 }

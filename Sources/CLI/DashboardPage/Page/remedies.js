@@ -4,6 +4,7 @@ import {backupSeconds} from "./data.js";
 import {box, button, element, link} from "./elements.js";
 import {storySeconds, undoDeployment} from "./history.js";
 import {logs} from "./logs.js";
+import {stackOffers} from "./offers.js";
 import {troubles} from "./overview.js";
 import {cluster} from "./page.js";
 import {address, read, repeat} from "./requests.js";
@@ -97,9 +98,9 @@ export function remedyList() {
 
 // The ways on after a deployment from the editor has failed. `open(name)` shows them, and `open("")` hides them.
 export function failureOffers(closed) {
-  const stack = {name: "", story: null, refresh}, trouble = troubles();
+  const stack = {name: "", story: null, refresh}, trouble = troubles(), offers = stackOffers();
   const undo = button("Roll back the stack", () => undoDeployment(stack));
-  const part = box("", box("controls", button("Show the stack's log", () => showLog({stack: stack.name}, stack.name)), undo), trouble);
+  const part = box("", box("controls", button("Show the stack's log", () => showLog({stack: stack.name}, stack.name)), undo), trouble, offers);
   async function refresh() {
     // Without an answer there is only no rollback to offer: the page's summary reports a cluster that does not answer.
     stack.story = stack.name ? await read(address("history", {name: stack.name})).catch(() => null) : null;
@@ -113,8 +114,9 @@ export function failureOffers(closed) {
       refresh();
     },
     show({services, troubles}) {
-      const names = new Set(services.filter(row => row.Stack === stack.name).map(row => row.Name));
-      trouble.show(stack.name ? troubles.filter(item => item.services.some(name => names.has(name))) : []);
+      const own = services.filter(row => stack.name && row.Stack === stack.name), names = new Set(own.map(row => row.Name));
+      trouble.show(troubles.filter(item => item.services.some(name => names.has(name))));
+      offers.show(own);
     },
   });
 }
