@@ -51,7 +51,7 @@ export function act({title, verb, path, same, inputs = [], cost, asksCost, wish 
       node.close();
       done?.(answer);
     } catch (error) {
-      const text = error.message + (error.isLate ? " The change may have been made all the same: look before you try again." : "");
+      const text = error.message + (error.isLate ? "\nThe change may have been made, or may still go on: look before you try again." : "");
       if (node.open) tell(text, "bad"); else say(text);
       if (consent && text.includes("--allow-loss") && !form.elements.allowsLoss) {
         problem.after(element("label", {className: "choice bad"}, element("input", {name: "allowsLoss", type: "checkbox"}), consent));

@@ -3,6 +3,8 @@ import {get} from "./elements.js";
 
 export const changeSeconds = 60;
 const answerSeconds = 10, resumeMilliseconds = 2000;
+// A reverse proxy has stopped waiting. Cloudflare has a status of its own for that.
+const lateStatuses = [504, 524];
 const overlapMilliseconds = 1000, knownLines = 2000;
 
 const pause = milliseconds => new Promise(resolve => setTimeout(resolve, milliseconds));
@@ -32,7 +34,7 @@ export async function ask(path, options = {}, seconds = answerSeconds) {
     // The dashboard's own errors are plain text.
     const isPlain = answer.headers.get("Content-Type")?.startsWith("text/plain");
     const text = isPlain && (await answer.text()).trim() || `A reverse proxy has answered with status ${answer.status}.`;
-    throw Object.assign(new Error(text), {isOut: answer.status === 401, status: answer.status});
+    throw Object.assign(new Error(text), {isOut: answer.status === 401, isLate: lateStatuses.includes(answer.status), status: answer.status});
   }
   return answer;
 }
