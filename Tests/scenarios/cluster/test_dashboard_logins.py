@@ -49,6 +49,11 @@ class DashboardBehindAProxy(NotifyCase):
         words = (f"--listen=0.0.0.0:{INNER_PORT}", f"--host-name={NAME}:{PORT}", f"--trusted-proxy={proxy}")
         return self.swarmctl("dashboard", "enable", *words).stdout
 
+    def first_verdict(self, visitor: Visitor) -> str | int:
+        """Fails while the proxy or the manager cannot answer."""
+        self.assertNotIn(name := visitor.name(), (502, 503))
+        return name
+
     def test_only_the_trusted_proxy_is_answered_and_believed(self) -> None:
         ada = self.visitor("ada")
         self.enable("192.0.2.0/24")
@@ -70,7 +75,9 @@ class DashboardBehindAProxy(NotifyCase):
             self.assertEqual(bool(re.search(rf"swarm-{INNER_PORT}=.*Max-Age=2592000", head)), stays)
         self.kill("n1")
         self.start("n1")
-        self.becomes(lambda: (laptop.name(), phone.name()), ("admin", "admin"))
+        # A 401 would make the page show its login form.
+        self.assertEqual(eventually(lambda: self.first_verdict(laptop)), "admin")
+        self.assertEqual(phone.name(), "admin")
         sessions = json.loads(laptop.ask("/people/sessions").body)
         self.assertEqual([session["IsCurrent"] for session in sessions[:3]], [False, True, False])
         self.assertEqual(laptop.ask(f"/people/sessions/{sessions[0]['ID']}", {}).status, 200)
