@@ -5,6 +5,7 @@ follows some of the containers.
 
 CONTAINERS (1000) sets their number, FOLLOWED (100) how many `docker stats` shows, MEASURE_SECONDS (20) the length of
 each measurement, and LAB_DIR and LAB_PREFIX the lab's location.
+Then, on two nodes, it compares `service logs` of LINES (500,000) lines with `docker logs`.
 """
 import json
 import os
@@ -15,6 +16,7 @@ import tempfile
 import time
 
 from baseline import in_sequence
+from bulk import measure_logs
 from cluster import Lab, median, processes, pss_kb, setting, status_kb, table
 
 CONTAINERS = setting("CONTAINERS", 1000, 10)
@@ -110,6 +112,9 @@ def main(programs):
         "idle_percent": {name: round(share, 2) for name, share in idle.items()}, "followed": FOLLOWED,
         "stats_percent": {name: round(share, 2) for name, share in followed.items()},
     }
+    with Lab(programs, managers=1, workers=1, folder=FOLDER, prefix=PREFIX) as lab:
+        lab.import_image()
+        figures["logs"] = measure_logs(lab)
     print(json.dumps(figures))
     return figures
 

@@ -5,6 +5,7 @@ The client reaches its manager through a relay on loopback, which delays each ro
 a new connection. "written" ends when `--detach` returns, "started" when the last new task runs, and "running" when the
 client has watched them for their `monitor` of 1 s.
 ROUNDS (5) sets the repetitions. baseline.py describes BASELINE.
+It also times `stack config` of files below and above the limits.
 """
 import asyncio
 import contextlib
@@ -19,6 +20,7 @@ from datetime import datetime
 from pathlib import Path
 
 from baseline import compare, find_sides, in_order
+from bulk import measure_stack_files
 from cluster import median, setting, table
 
 SERVICES, ROUNDS, DELAY_MS = setting("SERVICES", 20, 5), setting("ROUNDS", 5, 1), setting("DELAY_MS", 80, 80)
@@ -117,7 +119,8 @@ def main():
         (name, *(f"{pick(values):.2f}" for pick in (median, min, max))) for name, values in times.items()])
     medians = {name: round(median(values), 3) for name, values in times.items()}
     baseline = compare(sides, medians)
-    print(json.dumps({"services": SERVICES, "delay_ms": DELAY_MS, "rounds": ROUNDS, "median_s": medians, **baseline}))
+    figures = {"services": SERVICES, "delay_ms": DELAY_MS, "rounds": ROUNDS, "median_s": medians, **baseline}
+    print(json.dumps(figures | {"files": measure_stack_files(f"{sides[0].programs}/swarmctl")}))
 
 
 main()

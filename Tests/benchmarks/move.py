@@ -3,7 +3,7 @@
 
 A lab of one manager and two workers, on a disk (FOLDER, /var/tmp), has a volume of GIGABYTES (2). `swarmctl volume move`
 is compared with `rsync -aHAXS` to an rsync daemon on the other node, and `swarmctl volume backup` with `restic backup`,
-unless BACKUPS is 0.
+unless BACKUPS is 0. So is the backup of FILES (100,000) small files, and their `swarmctl cp` with tar.
 KILLS (0) further moves go back and forth. In each, swarmd of the source, the target or the manager is killed at a moment
 that SEED (1) determines, and started again. Exits with 1 if:
 
@@ -25,6 +25,7 @@ import time
 
 import writer
 from baseline import in_sequence
+from bulk import measure_files
 from cluster import HERE, PYTHON, Diary, add_libraries, setting, table
 from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, run, wait
 
@@ -342,7 +343,7 @@ def main(programs):
     for name in [name for name in os.environ if name.startswith("RESTIC_")]:
         del os.environ[name]
     os.environ["RESTIC_PASSWORD"] = secrets.token_hex(16)
-    with lab_on_disk(programs, workers=2, needed_bytes=(COPIES_ON_DISK * GIGABYTES + 1) * 1e9) as lab:
+    with lab_on_disk(programs, workers=2, needed_bytes=(COPIES_ON_DISK * GIGABYTES + 3) * 1e9) as lab:
         diary, source, reference = Diary(), "n2", f"{lab.work}/reference"
         lab.import_image(add_writer)
         lab.on(source, "volume", "create", VOLUME)
@@ -366,9 +367,11 @@ def main(programs):
                 ("swarmctl volume backup", backup, frozen), ("restic backup", restic, None)] if seconds])
         lengths = {"copying": move - away, "switching": away, "switched": KEPT_SECONDS + 1}
         kills = move_with_kills(task, OTHER[source], reference, lengths, diary)
+        small = measure_files(lab) if BACKUPS else {}
     figures = {
         "bytes": size, "files": count, "move_s": round(move, 2), "away_s": round(away, 2), "rsync_s": round(rsync, 2),
-        "backup_s": round(backup, 2), "frozen_s": round(frozen, 2), "restic_s": round(restic, 2), "seed": SEED, "kills": kills}
+        "backup_s": round(backup, 2), "frozen_s": round(frozen, 2), "restic_s": round(restic, 2), "seed": SEED, "kills": kills,
+        "small_files": small}
     print(json.dumps(figures))
     return figures
 

@@ -103,6 +103,18 @@ class LogsAndCopies(TaskCase):
             follower.kill()
         self.becomes(self.open_logs, 0)
 
+    def test_a_log_is_read_only_as_fast_as_its_reader_takes_it(self) -> None:
+        count = 20_000
+        self.serve(f"seq {count}; {FLOOD}; echo last; sleep 1d", "--log-driver=json-file", "--log-opt=max-size=100m")
+        self.becomes(lambda: self.swarmctl("service", "logs", "--raw", "-n", 1, self.name).text, "last")
+        slow_reader = self.paused("swarmctl", "service", "logs", self.name)
+        whole = self.swarmctl("service", "logs", self.name).stdout
+        texts = [line.partition("@n2    | ")[2] for line in whole.splitlines()]
+        self.assertTrue(texts[:count] == [str(number + 1) for number in range(count)])
+        self.becomes(self.open_logs, 1)
+        rest, _ = slow_reader.communicate(timeout=TIMEOUT_SECONDS)
+        self.assertTrue(rest.decode() == whole[1:])
+
     def test_a_file_that_is_truncated_fails_its_copy(self) -> None:
         task = self.serve("sleep 1d")
         # A program that does not append goes on at its old offset, after a hole.
