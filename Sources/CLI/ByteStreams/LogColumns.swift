@@ -32,13 +32,16 @@ package struct LogColumns: Sendable {
         var seen: Set<String?> = []
         return batch.lines.compactMap { line in
             guard let line, names[line.details] == nil, seen.insert(line.details).inserted else { return nil }
+            seen.insert(line.reference ?? line.details)
             return line
         }
     }
 
-    /// Names all lines with the details of this one. With an empty name, only their text is printed.
+    /// Names all lines with the details of this one, or with a reference to them. With an empty name, only their text is
+    /// printed.
     package mutating func name(_ line: PrefixedLogLine, _ name: String) {
         names[line.details] = Name(bytes: Array(name.utf8), width: name.count)
+        if let reference = line.reference { names[reference] = names[line.details] }
     }
 
     /// - Returns: the text to print, with one frame for each run of lines in the same stream.

@@ -30,6 +30,12 @@ package struct PrefixedLogLine: Sendable {
     /// The name of a build, or of a task that the managers have forgotten; otherwise empty.
     package var keptName: String { detail("swarm.name") }
 
+    /// The details of the task's further lines, if the request has `refer` and the daemon knows that parameter.
+    var reference: String? {
+        let number: String = detail("swarm.ref")
+        return number.isEmpty ? nil : "swarm.ref=" + number
+    }
+
     /// Whether the daemon wrote the line, about logs that are missing.
     package var isNotice: Bool { detail("swarm.notice") == "1" }
 

@@ -85,10 +85,13 @@ package struct LogService: RegistrableRPCService {
             keptBytes += logs[index].lines.keptBytes
             try LogSearchMemory.check(keptBytes)
         }
+        // Reading a field of an open log would copy all of it.
+        let tasks: [TaskID] = logs.map(\.task)
+        let keptNames: [String] = logs.map(\.keptName)
         var message = PendingFrames()
         while let (index, entry) = merge.next() {
-            var frame = LogFrame(entry, of: logs[index].task)
-            frame.keptName = logs[index].keptName
+            var frame = LogFrame(entry, of: tasks[index])
+            frame.keptName = keptNames[index]
             message.add(frame)
             if message.isFull { try await message.send(to: response) }
             if batches[index].isEmpty {

@@ -23,5 +23,5 @@ enum TaskLogLimits {
     /// Interval of the empty messages in a followed log, by which a manager sees that an unfinished line has paused.
     static let logTickInterval = Duration.seconds(5)
     /// Maximum log lines per message to a manager.
-    static let logLinesPerMessage = 500
+    static let logLinesPerMessage = 1_000
 }

@@ -12,8 +12,15 @@ struct LogFraming {
     var isRaw: Bool
     /// Nil for the lines of several services.
     var service: ServiceID?
-    /// The details of the tasks in the current batch.
+    /// Whether only the first line of a task has all details, and a number by which its further lines refer to them.
+    var refers: Bool
+    /// The prefix of each origin's further lines.
     var known: [Origin: [UInt8]] = [:]
+    var origins: Int = 0
+
+    /// When this many origins are known, all are forgotten.
+    private static let knownOrigins: Int = 10_000
+    private static let writeBytes: Int = 128 << 10
 
     struct Origin: Hashable {
         var task: TaskID
@@ -25,10 +32,9 @@ struct LogFraming {
     /// Removes as many lines from the start of a batch as one write takes.
     mutating func frames(taking lines: inout ArraySlice<LogLine>) -> ByteBuffer {
         var frames = ByteBuffer()
-        while frames.readableBytes < EngineLimits.logWriteBytes, let line = lines.popFirst() {
+        while frames.readableBytes < Self.writeBytes, let line = lines.popFirst() {
             write(line, to: &frames)
         }
-        if lines.isEmpty { known = [:] }
         return frames
     }
 
@@ -48,9 +54,12 @@ struct LogFraming {
     private mutating func prefix(of line: LogLine) -> [UInt8] {
         let origin = Origin(task: line.task, node: line.node, keptName: line.keptName, isNotice: line.stream == .notice)
         if let prefix = known[origin] { return prefix }
-        let prefix = Array((attributes(of: line) + " ").utf8)
-        known[origin] = prefix
-        return prefix
+        if known.count >= Self.knownOrigins { known = [:] }
+        origins += 1
+        let whole: String = attributes(of: line) + " "
+        let reference: String = "swarm.ref=\(origins)"
+        known[origin] = Array((refers ? reference + " " : whole).utf8)
+        return Array((refers ? reference + "," + whole : whole).utf8)
     }
 
     /// The attributes from which `docker service logs` gets the task and node. It rejects lines without them.

@@ -78,6 +78,7 @@ extension MonitorAPI {
             }
         let timestamps = query.flag("timestamps")
         let details = query.flag("details")
+        let refers: Bool = query.flag("refer")
         let lines = cluster.logs(of: tasks.map(\.id), following: scope, options: options)
         let body = exchange.request.body
         // Since API 1.42 the content type tells whether there are frame headers.
@@ -85,7 +86,8 @@ extension MonitorAPI {
         return Response(
             status: .ok, headers: options.headers(type: type),
             body: .streamed(watching: options.follow ? body : nil) { writer in
-                let framing = LogFraming(timestamps: timestamps, details: details, isRaw: isTerminal, service: service)
+                let framing = LogFraming(
+                    timestamps: timestamps, details: details, isRaw: isTerminal, service: service, refers: refers)
                 try await Self.write(lines, framing, to: &writer)
             })
     }

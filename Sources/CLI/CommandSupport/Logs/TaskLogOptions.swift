@@ -66,6 +66,7 @@ package struct TaskLogOptions: ParsableArguments {
                 var log = try await FollowedLog(request, engine)
                 try await log.read(show)
             } else {
+                request.parameters.append(("refer", "1"))
                 try await engine.logs(request).read(show)
             }
         } catch let failure as CommandFailure {

@@ -108,6 +108,15 @@ import Testing
         #expect(runs == expected)
     }
 
+    @Test func aLineMayReferToTheDetailsOfAnEarlierOne() {
+        let texts: [String] = ["swarm.ref=1,com.docker.swarm.task.id=a one\n", "swarm.ref=1 two\n"]
+        let frames: [Frame] = texts.map { Frame(stream: 1, bytes: Array($0.utf8)) }
+        let batch = LogColumns.Batch(frames, hasTime: false, hasDetails: true)
+        var columns = LogColumns()
+        for line in columns.unnamed(in: batch) { columns.name(line, line.task) }
+        #expect(columns.output(of: batch).map(\.bytes) == [Array("a    | one\na    | two\n".utf8)])
+    }
+
     @Test func aFollowedLogContinuesAfterALostConnection() async throws {
         try await FakeEngine.serve { engine in
             let swarmctl = CommandLineTool.swarmctl
