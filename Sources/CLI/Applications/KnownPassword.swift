@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Crypto
 
 /// A password that a template spells out, so that everybody knows it.
 ///
@@ -100,7 +101,8 @@ struct KnownPassword {
         return value.contains(old) ? value.replacing(old, with: ":\(new())@") : value
     }
 
-    /// Whether a file has the text as a word, or a setting has it after a word that announces a password.
+    /// Whether a file has the text as a word, a setting has it after a word that announces a password, or a token
+    /// depends on it.
     private func remains(in plan: StackPlan, files: [String: String]) -> Bool {
         let word: String = Self.escaped(text) + "(?![A-Za-z0-9])"
         let announced: String =
@@ -112,7 +114,16 @@ struct KnownPassword {
             let commands: [[String]] = [container.command + container.arguments, container.healthcheck?.test ?? []]
             return container.environment + commands.map { $0.joined(separator: " ") }
         }
-        return files.values.contains { $0.contains(anywhere) }
+        return files.values.contains { $0.contains(anywhere) } || (settings + files.values).contains(where: signsToken)
             || settings.contains { $0.contains(asPassword) || $0.contains(":\(text)@") }
+    }
+
+    /// Whether a value has a JWT that is signed with the text, and that another key would make invalid.
+    private func signsToken(in value: String) -> Bool {
+        guard value.contains("eyJ") else { return false }
+        let key: SymmetricKey = SymmetricKey(data: Array(text.utf8))
+        return value.matches(of: /(eyJ[\w-]++\.[\w-]++)\.([\w-]++)/).contains { match in
+            TemplateValues.base64URL(HMAC<SHA256>.authenticationCode(for: Array(match.1.utf8), using: key)) == match.2
+        }
     }
 }

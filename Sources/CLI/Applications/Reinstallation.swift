@@ -22,15 +22,16 @@ package struct Reinstallation {
         guard let wanted = app.choices.host, let former = hosts.min(by: { $0.count < $1.count }) else { return nil }
         let host: HostName = try HostName(option: wanted)
         if hosts.contains(host.description) { return nil }
-        guard stack.project.notes.isFromBrowser, !stack.project.isUntrusted else {
+        // A name without a dot may also be that of an image or a service.
+        guard stack.project.notes.isFromBrowser, !stack.project.isUntrusted, former.contains(".") else {
             throw CommandFailure(
                 "the removed stack \(app.name) has left data and files for \(former): type that host name and change it in "
                     + "the editor, or choose another name for the stack")
         }
         let isSecure: Bool = !host.isPrivate || routes.contains(where: \.hasLogin)
-        func moved(_ text: String) -> String {
-            Self.moving(text, from: former, to: host.description, isSecure: isSecure)
-        }
+        var names: [String: String] = [:]
+        for name in hosts where name.hasSuffix(former) { names[name] = name.dropLast(former.count) + host.description }
+        func moved(_ text: String) -> String { Self.moving(text, names, isSecure: isSecure) }
         var texts: [String: String] = [:]
         for path in stack.project.editablePaths {
             texts[stack.project.name(of: path)] = moved(FileText.decoded(stack.project.files[path] ?? []) ?? "")
@@ -41,15 +42,13 @@ package struct Reinstallation {
         variables = stack.storedValues.mapValues(moved).filter { stack.storedValues[$0.key] != $0.value }
     }
 
-    /// Replaces a host name, also at the end of longer ones, and gives their URLs the new scheme.
-    static func moving(_ text: String, from former: String, to host: String, isSecure: Bool) -> String {
-        text.replacing(/(https?:\/\/)?([A-Za-z0-9][A-Za-z0-9.-]*[A-Za-z0-9])/) { match in
-            let name: Substring = match.2
-            guard name == former || name.hasSuffix("." + former) || name.hasSuffix("-" + former) else {
-                return String(match.0)
-            }
-            let scheme: String = match.1 == nil ? "" : isSecure ? "https://" : "http://"
-            return scheme + name.dropLast(former.count) + host
+    /// Replaces whole host names, and gives their URLs the new scheme. A mail address stays, because it may be a login.
+    ///
+    /// - Parameter names: the new names by the former ones.
+    static func moving(_ text: String, _ names: [String: String], isSecure: Bool) -> String {
+        text.replacing(/(https?:\/\/|@)?([A-Za-z0-9][A-Za-z0-9.-]*[A-Za-z0-9])/) { match in
+            guard match.1 != "@", let name = names[String(match.2)] else { return String(match.0) }
+            return (match.1 == nil ? "" : isSecure ? "https://" : "http://") + name
         }
     }
 }

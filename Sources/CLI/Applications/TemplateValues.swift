@@ -139,7 +139,7 @@ final class TemplateValues {
         (0..<count).map { _ in String(Int.random(in: 0..<radix), radix: radix) }.joined()
     }
 
-    private static func base64URL(_ bytes: some Sequence<UInt8>) -> String {
+    static func base64URL(_ bytes: some Sequence<UInt8>) -> String {
         DockerJSON.base64(Array(bytes)).replacing("+", with: "-").replacing("/", with: "_").replacing("=", with: "")
     }
 }

@@ -168,11 +168,20 @@ import Testing
         #expect(file.folderName == "app_files.web" && file.subpath == "files/a.ini" && !file.readOnly)
     }
 
-    @Test func `A new host name replaces the former one and its scheme`() {
-        let text: String = "host: a.test, http://api.a.test/x, data.test, a.test.org"
-        #expect(
-            Reinstallation.moving(text, from: "a.test", to: "b.com", isSecure: true)
-                == "host: b.com, https://api.b.com/x, data.test, a.test.org")
+    @Test func `A known key that has signed a token stays`() async throws {
+        let token: String =
+            "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJpc3MiOiJhIiwiaWF0IjoxLCJleHAiOjE4OTM0NTYwMDB9."
+            + "xXG5FGnelu4_cDjT_36vWwLVc8X7xSDbBoKXKxTrREw"
+        let compose: String = Self.web + "    environment: [JWT_SECRET=sesame, ANON=\(token), DB_PASS=known]\n"
+        let values: [String: String] = environment(of: try await application("", compose))
+        #expect(values["JWT_SECRET"] == "sesame" && values["DB_PASS"] != "known")
+    }
+
+    @Test func `A new host name replaces only those of the routes`() {
+        let others: String = "me@a.test, smtp.a.test, data.test, a.test.org"
+        let names: [String: String] = ["a.test": "b.com", "api.a.test": "api.b.com"]
+        let moved: String = Reinstallation.moving("host: a.test, http://api.a.test/x, " + others, names, isSecure: true)
+        #expect(moved == "host: b.com, https://api.b.com/x, " + others)
     }
 
     @Test func `Tags give categories`() {
