@@ -53,8 +53,9 @@ struct ProviderAdapter: ProviderPort {
 
     private static func reason(_ error: any Error) -> String {
         switch error {
+        case NIOSSLError.uncleanShutdown: "the connection broke before the end of its answer"
         case is NIOSSLError, is NIOSSLExtraError, is BoringSSLError:
-            "the managers do not trust its certificate for that name. For a private CA, give its certificate with --ca-file"
+            "TLS has failed. It needs a certificate for its name that the managers trust: give a private CA with --ca-file"
         case is NIOTooManyBytesError: "its answer is larger than \(OpenIDLimits.answerBytes) bytes"
         case let error as HTTPClientError where error == .deadlineExceeded:
             "no answer within \(OpenIDLimits.requestTimeout.components.seconds) s"
