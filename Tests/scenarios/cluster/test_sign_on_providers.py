@@ -36,6 +36,10 @@ class RealProviders(LabCase):
         self.swarmctl("dashboard", "enable")
         self.addCleanup(self.swarmctl, "dashboard", "oidc", "rm", "--yes", must_succeed=False)
 
+    def await_provider(self) -> None:
+        curl = ["curl", "-s", "-o", "/dev/null", "--noproxy", "*", "--cacert", "ca.pem"]
+        eventually(lambda: self.execute(*curl, f"https://{self.host_address}:{self.port}/"), 90)
+
     def tab(self, name: str, url: str) -> Tab:
         tab = Tab(self.folder / name)
         self.addCleanup(tab.close)
@@ -50,7 +54,8 @@ class RealProviders(LabCase):
     def test_glewlwyd_is_set_up_in_the_form(self) -> None:
         provider = Glewlwyd(self.folder, self.host_address, self.port)
         self.spawn(provider.command, stdout=None, stderr=None)
-        eventually(provider.log_in)
+        self.await_provider()
+        provider.log_in()
         provider.set_up(f"{self.url}/oidc.html")
         provider.add_user("ada", PASSWORD, "ops")
         provider.add_user("bob", PASSWORD, "sales")
@@ -65,7 +70,7 @@ class RealProviders(LabCase):
             for (const [name, value] of Object.entries({{password, ...fields}})) await type(`[name=${{name}}]`, value);
             await shootSizes("{PICTURES}/sign-on-form");
             await press("Test and save");
-            await see("[role=alert]", "do not trust its certificate");
+            await see("[role=alert]", "private CA");
             await type("[name=authority]", authority);
             await confirmWith("Test and save", "--group ops=admin");
             await press("Dismiss");
@@ -101,10 +106,11 @@ class RealProviders(LabCase):
                  f"{self.url}/oidc.html", PASSWORD]
         environment = os.environ | {"PYTHONPATH": str(DJANGO), "RES_OPTIONS": "timeout:1 attempts:1"}
         provider = self.spawn(list(map(str, words)), stdout=None, stderr=None, env=environment)
-        eventually(lambda: self.swarmctl(
+        self.await_provider()
+        self.swarmctl(
             "dashboard", "oidc", "--issuer", f"https://{self.host_address}:{self.port}/o", "--client-id", CLIENT,
             "--client-secret-file", "-", "--group", "shop=deployer:shop", "--ca-file", "ca.pem", "--name", "Django",
-            input=SECRET), 90)
+            input=SECRET)
         self.swarmctl("dashboard", "oidc", "test")
         grace = self.tab("grace", f"{self.url}/#/stacks")
         grace.run('await press("Log in with Django")')
