@@ -309,7 +309,8 @@ extension NodeVolumes {
         let mounted = try names.filter { try folders.find($0)?.definition.isFolder == false }
         if mounted.isEmpty { return try await body([:]) }
         // Claim as a task, so that the next daemon releases the claim if this one exits first.
-        let user = VolumeUser(.task, id: VolumeName.random(), name: user)
+        var user = VolumeUser(.task, id: VolumeName.random(), name: user)
+        user.isGuest = true
         let wishes = mounted.map { VolumeRequest(name: $0, target: $0, copiesImageContent: false) }
         do {
             try await claim(wishes, for: user)

@@ -13,7 +13,7 @@ extension NodeVolumes {
         of name: String, isConfined: Bool, writes: Bool, _ body: @Sendable (String) async throws -> Result
     ) async throws -> Result {
         try VolumeName.check(name)
-        guard let volume = try folders.find(name) else { throw Failure(.notFound, "this node has no volume \(name)") }
+        guard let volume = try folders.find(name) else { throw Failure(.notFound, "the node has no volume \(name)") }
         if writes { try checkWritable(name) } else if catalog.copy(of: name) != nil { try checkUsable(name) }
         guard volume.definition.isFolder else {
             if volume.definition.options["type"] == "tmpfs", !claims.isMounted(name) {

@@ -62,8 +62,9 @@ package struct VolumePath: Hashable, Sendable {
             }
         }
         guard let found else {
-            let first: String? = list.Backups.first.map { "such backup; its first is of \($0.Time), from \($0.Node)" }
-            throw CommandFailure("\(name) has no \(first ?? "backup")")
+            guard let first = list.Backups.first else { throw CommandFailure("\(name) has no backup") }
+            let time: String = LocalTime.text(first.Time, now: LocalTime.now)
+            throw CommandFailure("\(name) has no such backup. The oldest one is of \(time), from \(first.Node)")
         }
         return found
     }

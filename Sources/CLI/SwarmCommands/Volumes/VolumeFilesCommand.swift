@@ -47,7 +47,7 @@ struct VolumeFilesCommand: ClusterCommand {
         let ending: String =
             switch entry.Kind {
             case .folder: "/"
-            case .link: " -> " + TerminalText.line(entry.LinkTarget ?? "?")
+            case .link: entry.LinkTarget.map { " -> " + TerminalText.line($0) } ?? " (link)"
             case .file, .other: ""
             }
         return [

@@ -53,12 +53,15 @@ public struct OpenStore: Sendable {
             do throws(Errno) {
                 return try TreeView.copy(of: try root.open(), isRecursive: root.isRecursive)
             } catch {
+                if error == .notDirectory {
+                    throw Failure(.invalidArgument, "\(root.title([])) is a single file: copy it through its task")
+                }
                 guard error == .tooManyLinks, !root.followsLinks else {
                     throw error.failure(to: "open", root.title([]))
                 }
                 throw Failure(
                     .failedPrecondition,
-                    "cannot open \(root.name): a part of its path is a symbolic link, which confined binds do not follow"
+                    "cannot open \(root.name): its path has a symbolic link, which a confined bind does not follow"
                 )
             }
         }
