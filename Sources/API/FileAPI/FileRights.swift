@@ -179,7 +179,7 @@ struct FileRights {
         where !rows.contains(where: { use.root.starts(with: $0.root) && (use.mount.readOnly || !$0.mount.readOnly) }) {
             rows.append(use)
         }
-        return rows.map { use in
+        return rows.filter { !$0.mountsSingleFile }.map { use in
             var row: Docker.FileStore = store
             row.Root = use.root.pathText
             if use.mount.readOnly, row.WriteRefusal == nil { row.WriteRefusal = Self.readOnly }

@@ -14,6 +14,12 @@ struct StoreUse: Sendable {
     var hasRunningDatabase: Bool = false
 
     var root: [String] { mount.subpath.fileNames }
+
+    /// Whether the subpath and its target are named like files.
+    var mountsSingleFile: Bool {
+        let source: Mount.Source = .bind(path: root.pathText, propagation: .rprivate, createsSource: false)
+        return Mount(source: source, target: mount.target).expectsFile
+    }
 }
 
 /// Finds the nodes that have the volumes and bound folders of services, whether their tasks run or not.

@@ -103,7 +103,8 @@ public actor Daemon {
             backups: BackupAdapter(daemon: self), kitRestore: KitRestoreAdapter(daemon: self),
             notifications: NotificationSender(), imageChecks: imageChecker, identityProvider: ProviderAdapter(),
             storedFiles: StoredFileAdapter(
-                files: machine.containerFiles.files, volumes: machine.nodeVolumes, backups: BackupAdapter(daemon: self)),
+                files: machine.containerFiles.files, volumes: machine.nodeVolumes, containers: machine.allContainers,
+                backups: BackupAdapter(daemon: self)),
             tryDNSProvider: { try await $0.tryDNSProvider() },
             doorRival: { [machine] in dashboard.serves(at: $0) ? nil : await machine.doorRival(at: $0) },
             dashboardFault: { dashboard.fault(of: $0) },

@@ -14,12 +14,14 @@ final class StoredFileAdapter: StoredFilePort {
 
     private let files: ContainerFiles
     private let volumes: NodeVolumes
+    private let containers: any ContainerPort
     private let backups: BackupAdapter
     private let resticRuns: Atomic<Int> = Atomic(0)
 
-    init(files: ContainerFiles, volumes: NodeVolumes, backups: BackupAdapter) {
+    init(files: ContainerFiles, volumes: NodeVolumes, containers: any ContainerPort, backups: BackupAdapter) {
         self.files = files
         self.volumes = volumes
+        self.containers = containers
         self.backups = backups
     }
 
@@ -69,13 +71,20 @@ final class StoredFileAdapter: StoredFilePort {
         guard grant.isBind else {
             return try await volumes.withFiles(of: grant.name, isConfined: grant.isConfined, writes: writes) { folder in
                 let root = StoreRoot(name: grant.name, folder: folder, subpath: grant.root)
-                return try await body(try await OpenStore(root, files: files))
+                return try await body(try await open(root))
             }
         }
         var root = StoreRoot(name: grant.name, folder: grant.name, subpath: grant.root)
         root.followsLinks = !grant.isConfined
         root.isRecursive = grant.isRecursive
-        return try await body(try await OpenStore(root, files: files))
+        return try await body(try await open(root))
+    }
+
+    private func open(_ root: StoreRoot) async throws -> OpenStore {
+        try await OpenStore(root, files: files) { [containers] in
+            try await containers.containers().filter { $0.state.pid > 0 }.flatMap(\.mounts)
+                .filter { $0.kind == "bind" || $0.kind == "volume" }.map { $0.source + "/" + $0.subpath }
+        }
     }
 
     private func committing<Result: Sendable>(
@@ -104,12 +113,12 @@ final class StoredFileAdapter: StoredFilePort {
     func read(
         _ path: [String], in backup: StoredBackup, of repository: BackupRepository, asArchive: Bool
     ) async throws -> (Docker.FileEntry, ArchiveBody) {
-        let entry: Docker.FileEntry = try await list(path, in: backup, of: repository, after: nil, limit: 0).Entry
+        let found: Docker.FileList = try await list(path, in: backup, of: repository, after: nil, limit: 0)
         let restic: Restic = try backups.restic(repository)
-        let body: ArchiveBody = try reader(of: path, backup).read(entry, asArchive: asArchive) { [self] sink in
+        let body: ArchiveBody = try reader(of: path, backup).read(found, asArchive: asArchive) { [self] sink in
             try await countingRun { try await restic.dump(path, in: backup.id, to: sink) }
         }
-        return (entry, body)
+        return (found.Entry, body)
     }
 
     private func reader(of path: [String], _ backup: StoredBackup) -> BackupFiles {

@@ -27,7 +27,7 @@ public struct BackupFiles: Sendable {
     }
 
     /// - Parameters:
-    ///   - limit: 0 reads only the path's own entry.
+    ///   - limit: 0 lists only the devices, pipes and sockets, as ``read(_:asArchive:_:)`` needs.
     ///   - ls: `restic ls --json` of the path.
     public func list(after: String?, limit: Int, _ ls: Run) async throws -> Docker.FileList {
         let listing = Locked(ResticListing(of: inSnapshot, try FolderPage(after: after, limit: limit), limit: limit))
@@ -41,17 +41,23 @@ public struct BackupFiles: Sendable {
 
     /// The same bytes as from ``OpenStore/read(_:asArchive:)``.
     ///
-    /// - Parameter dump: `restic dump` of the path. It is cancelled when the result is released.
+    /// - Parameters:
+    ///   - found: the list with the limit 0. restic dumps the pipes and devices directly in a folder as empty files.
+    ///   - dump: `restic dump` of the path. It is cancelled when the result is released.
     public func read(
-        _ entry: Docker.FileEntry, asArchive: Bool, _ dump: @escaping Run
+        _ found: Docker.FileList, asArchive: Bool, _ dump: @escaping Run
     ) throws -> any AsyncSequence<ByteBuffer, any Error> & Sendable {
+        let entry: Docker.FileEntry = found.Entry
         guard entry.Kind != .link else {
             throw Failure(.invalidArgument, "\(title) is a link, which a backup gives only with its folder")
         }
         guard entry.Kind != .other else { throw Failure.notOpened(title) }
         let isArchive: Bool = asArchive || entry.Kind == .folder
         // The archive of a folder has paths from the top of the snapshot, and lacks the folder itself.
-        let renaming = Locked(ArchiveRenaming(dropping: inSnapshot.count - 1, for: Array(entry.Name.utf8)))
+        let renaming = Locked(
+            ArchiveRenaming(
+                dropping: inSnapshot.count - 1, for: Array(entry.Name.utf8),
+                omitting: Set(found.Entries.map { Array("\(entry.Name)/\($0.Name)".utf8) })))
         return try PushedPieces(first: isArchive ? entry.tarHeader : [], last: isArchive ? entry.tarEnd : []) { push in
             try await dump { bytes in
                 let piece = ByteBuffer(bytes: bytes)
@@ -79,6 +85,7 @@ private struct ResticListing: Sendable {
     private let limit: Int
     private var page: FolderPage<Docker.FileEntry>
     private var own: Docker.FileEntry?
+    private var specials: [Docker.FileEntry] = []
     private var rest: [UInt8] = []
 
     init(of path: [UInt8], _ page: FolderPage<Docker.FileEntry>, limit: Int) {
@@ -88,7 +95,6 @@ private struct ResticListing: Sendable {
     }
 
     mutating func add(_ piece: [UInt8]) throws(Failure) {
-        if limit == 0, own != nil { return }
         let parts: [ArraySlice<UInt8>] = (rest + piece).split(
             separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         rest = Array(parts.last ?? [])
@@ -121,6 +127,8 @@ private struct ResticListing: Sendable {
             own = entry
         } else if limit > 0 {
             page.add(entry, named: name.utf8, isFolder: kind == .folder)
+        } else if kind == .other, specials.count < ContainerFileLimits.omittedEntries {
+            specials.append(entry)
         }
     }
 
@@ -129,7 +137,7 @@ private struct ResticListing: Sendable {
         guard let own else { return nil }
         var list = Docker.FileList(Entry: own)
         let (entries, next) = page.finish()
-        list.Entries = entries
+        list.Entries = entries + specials
         list.Next = next
         list.Total = page.total
         return list
@@ -140,20 +148,24 @@ private struct ResticListing: Sendable {
 private struct ArchiveRenaming: Sendable {
     private let droppedBytes: Int
     private let name: [UInt8]
+    /// The new paths of the empty files that are left out.
+    private let omitted: Set<[UInt8]>
     private var reader: TarReader = TarReader(keepsBytes: true)
     /// The size of the current file, and how much of it has not been passed on yet.
     private var sizeBytes: Int64 = 0
     private var missingBytes: Int64 = 0
 
-    init(dropping count: Int, for name: [UInt8]) {
+    init(dropping count: Int, for name: [UInt8], omitting paths: Set<[UInt8]>) {
         droppedBytes = count
         self.name = name
+        omitted = paths
     }
 
     mutating func renamed(_ piece: ByteBuffer) throws -> ByteBuffer {
         var output = ByteBuffer()
         for part in try reader.add(piece) {
             switch part {
+            case .entry(let entry) where entry.sizeBytes == 0 && omitted.contains(moved(entry.path)): break
             case .entry(let entry):
                 output.writeBytes(header(of: entry))
                 sizeBytes = entry.sizeBytes
@@ -167,11 +179,13 @@ private struct ArchiveRenaming: Sendable {
         return output
     }
 
+    private func bytes(_ text: String) -> [UInt8] { text.unicodeScalars.map { UInt8(truncatingIfNeeded: $0.value) } }
+
+    private func moved(_ path: String) -> [UInt8] {
+        name + bytes(path).drop { $0 == UInt8(ascii: "/") }.dropFirst(droppedBytes)
+    }
+
     private func header(of entry: TarEntry) -> [UInt8] {
-        func bytes(_ text: String) -> [UInt8] { text.unicodeScalars.map { UInt8(truncatingIfNeeded: $0.value) } }
-        func moved(_ path: String) -> [UInt8] {
-            name + bytes(path).drop { $0 == UInt8(ascii: "/") }.dropFirst(droppedBytes)
-        }
         let kind: LayerEntry.Kind =
             switch entry.kind {
             case .file, .other: .file

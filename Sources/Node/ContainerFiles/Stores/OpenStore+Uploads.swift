@@ -14,12 +14,22 @@ extension OpenStore {
 
     /// O_TMPFILE: a crash leaves nothing of such a file.
     private static let unnamed: Int32 = 0o20_000_000 | O_DIRECTORY
+    private static let stagingPrefix: String = ".swarm-upload-"
+    /// Tells this process's uploads from the remains of one that has crashed.
+    private static let ownPrefix: String = stagingPrefix + "\(UInt32.random(in: 0 ... .max))-"
 
     /// Throws what ``write(_:to:_:commit:)`` would throw before it reads its body.
     public func checkUpload(to path: [String], _ options: FileUploadOptions) async throws {
+        let sources: [String] = try await mountSources()
         try await run("write", path) {
             do {
                 _ = try stagingPlace(for: path, options)
+                guard options.replacement == .aside else { return }
+                let mounted = MountedEntries(sources, below: root, in: view)
+                let existing: StorePlace = try place(of: path)
+                if try !mounted.hasFile(existing.status()) {
+                    try mounted.checkMovable(existing, title: root.title(path))
+                }
             } catch let error as Errno where error == .noSuchFile && options.replacement == .aside {
                 // The restore creates the missing folders.
             }
@@ -40,8 +50,12 @@ extension OpenStore {
                 let file: SharedDescriptor? = try await receive(body, at: staging, for: path, options)
                 outcome = .success(
                     try await commit {
-                        try await OwnThread.run("copying") {
-                            try explaining("write", path) { try install(file, from: staging, at: path, options) }
+                        let sources: [String] = try await mountSources()
+                        return try await OwnThread.run("copying") {
+                            let mounted = MountedEntries(sources, below: root, in: view)
+                            return try explaining("write", path) {
+                                try install(file, from: staging, at: path, options, mounted)
+                            }
                         }
                     })
             } catch { outcome = .failure(error) }
@@ -106,7 +120,21 @@ extension OpenStore {
                 .resourceExhausted,
                 "cannot write \(root.title(path)): it needs \(bytes) bytes, and the disk has \(room.freeBytes) free")
         }
-        return StorePlace(folder: folder, name: nullTerminated(".swarm-upload-\(UInt64.random(in: 0 ... .max))".utf8))
+        return StorePlace(
+            folder: folder, name: nullTerminated((Self.ownPrefix + "\(UInt64.random(in: 0 ... .max))").utf8))
+    }
+
+    /// Removes what crashed uploads have left next to this one.
+    private static func removeRemains(beside staging: StorePlace) throws(Errno) {
+        var names: [[UInt8]] = []
+        try staging.folder.descriptor.forEachEntry { name, _ in
+            if name.starts(with: stagingPrefix.utf8), !name.starts(with: ownPrefix.utf8) { names.append(name) }
+        }
+        for name in names {
+            // On a share, it may be another node's upload, which then fails instead of losing some of its files.
+            let remains = StorePlace(folder: staging.folder, name: nullTerminated(name))
+            if (try? remains.move(to: staging)) != nil { try staging.remove() }
+        }
     }
 
     // MARK: Receiving
@@ -120,6 +148,7 @@ extension OpenStore {
         async let file: SharedDescriptor? = OwnThread.run("copying") {
             defer { handover.close() }
             return try explaining("write", path) { () throws -> SharedDescriptor? in
+                try Self.removeRemains(beside: staging)
                 guard options.isArchive else { return try Self.receiveFile(handover, at: staging, options) }
                 try Self.unpack(handover, at: staging, options)
                 return nil
@@ -134,8 +163,8 @@ extension OpenStore {
     ) throws -> SharedDescriptor {
         let folder = StorePlace(folder: staging.folder, name: nullTerminated(".".utf8))
         let file: SharedDescriptor =
-            try (try? folder.open(O_WRONLY | unnamed, mode: 0o600))
-            ?? staging.open(O_WRONLY | O_CREAT | O_EXCL, mode: 0o600)
+            try (try? folder.open(O_RDWR | unnamed, mode: 0o600))
+            ?? staging.open(O_RDWR | O_CREAT | O_EXCL, mode: 0o600)
         var written: Int = 0
         var flushed: Int = 0
         while let piece = try pieces.next() {
@@ -167,15 +196,19 @@ extension OpenStore {
     // MARK: Installing
 
     private func install(
-        _ file: SharedDescriptor?, from staging: StorePlace, at path: [String], _ options: FileUploadOptions
+        _ file: SharedDescriptor?, from staging: StorePlace, at path: [String], _ options: FileUploadOptions,
+        _ mounted: MountedEntries
     ) throws -> Docker.FileUploaded {
         guard try FileIdentity(try root.open()) == FileIdentity(view.root.descriptor) else {
             throw Failure(.conflict, "\(root.name) was replaced during the upload: upload again")
         }
         let target: StorePlace = try target(path, options)
         var result = Docker.FileUploaded()
-        if let file {
-            let existing: stat? = try target.status()
+        let existing: stat? = try target.status()
+        if let file, mounted.hasFile(existing) {
+            try target.rewrite(from: file)
+            result.Version = try target.status()?.version
+        } else if let file {
             try file.descriptor.setOwner(like: try existing ?? target.folder.descriptor.status())
             try checked(fchmod(file.descriptor.number, (existing?.st_mode ?? options.mode ?? 0o644) & 0o777))
             if try staging.status() == nil {
@@ -190,9 +223,11 @@ extension OpenStore {
                 throw Failure(.invalidArgument, "the archive must have exactly one file or folder at its top")
             }
             if options.replacement == .aside {
-                result.KeptAs = try Self.swap(unpacked[0], for: target)
+                let isInPlace: Bool = try mounted.hasFile(existing) && unpacked[0].status()?.kind == .file
+                if !isInPlace { try mounted.checkMovable(target, title: root.title(path)) }
+                result.KeptAs = try Self.swap(unpacked[0], for: target, isInPlace: isInPlace)
             } else {
-                try TreeMerge.merge(unpacked[0], into: target, title: root.title(path))
+                try TreeMerge.merge(unpacked[0], into: target, title: root.title(path), mounted)
             }
         }
         try target.folder.descriptor.synchronize()
@@ -202,9 +237,10 @@ extension OpenStore {
     /// The former entry keeps its name inside a new hidden folder. With another extension, a web server would send a
     /// script as text, and beside the new one, a program would load both.
     ///
+    /// - Parameter isInPlace: both are files, and the target keeps its inode.
     /// - Returns: the former entry's path from the target's folder; nil if there was none.
-    private static func swap(_ new: StorePlace, for target: StorePlace) throws(Errno) -> String? {
-        guard try target.status() != nil else {
+    private static func swap(_ new: StorePlace, for target: StorePlace, isInPlace: Bool) throws(Errno) -> String? {
+        guard let existing = try target.status() else {
             try new.move(to: target)
             return nil
         }
@@ -216,6 +252,13 @@ extension OpenStore {
         let aside = StorePlace(folder: try folder.openFolder(), name: target.name)
         // The folder is empty only after a failure.
         defer { unlinkat(target.folder.descriptor.number, folder.name, AT_REMOVEDIR) }
+        if isInPlace {
+            try aside.open(O_WRONLY | O_CREAT | O_EXCL, mode: existing.st_mode & 0o777).descriptor.setOwner(
+                like: existing)
+            try aside.rewrite(from: try target.openForReading())
+            try target.rewrite(from: try new.openForReading())
+            return name + "/" + target.text
+        }
         try target.move(to: aside)
         do {
             try new.move(to: target)

@@ -45,10 +45,15 @@ public struct OpenStore: Sendable {
     let root: StoreRoot
     let view: TreeView
     let files: ContainerFiles
+    let mountSources: @Sendable () async throws -> [String]
 
-    public init(_ root: StoreRoot, files: ContainerFiles) async throws {
+    /// - Parameter mountSources: returns the node's paths that running containers mount.
+    public init(
+        _ root: StoreRoot, files: ContainerFiles, mountSources: @escaping @Sendable () async throws -> [String] = { [] }
+    ) async throws {
         self.root = root
         self.files = files
+        self.mountSources = mountSources
         view = try await files.copyWork {
             do throws(Errno) {
                 return try TreeView.copy(of: try root.open(), isRecursive: root.isRecursive)
@@ -146,8 +151,10 @@ public struct OpenStore: Sendable {
     }
 
     public func rename(_ path: [String], to newPath: [String]) async throws {
+        let sources: [String] = try await mountSources()
         try await run("rename", path) {
             let old: StorePlace = try place(of: path)
+            try MountedEntries(sources, below: root, in: view).checkMovable(old, title: root.title(path))
             let new: StorePlace = try explaining("create", newPath) { try place(of: newPath) }
             guard try new.status() == nil else { throw Errno.exists.failure(to: "create", root.title(newPath)) }
             try old.move(to: new)
@@ -156,11 +163,13 @@ public struct OpenStore: Sendable {
 
     /// Removes a folder with all its content, and a link without its target.
     public func remove(_ path: [String]) async throws {
+        let sources: [String] = try await mountSources()
         try await files.withUpload {
             try await OwnThread.run("removing") {
                 try explaining("delete", path) {
                     let place: StorePlace = try place(of: path)
                     guard try place.status() != nil else { throw Errno.noSuchFile }
+                    try MountedEntries(sources, below: root, in: view).checkMovable(place, title: root.title(path))
                     try place.remove()
                 }
             }

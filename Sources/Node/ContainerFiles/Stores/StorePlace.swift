@@ -38,6 +38,31 @@ struct StorePlace: Sendable {
         try checked(renameat(number, name, other.number, other.name))
     }
 
+    /// Gives this file the content of another, and keeps its inode. A full disk is noticed before the first write.
+    func rewrite(from source: SharedDescriptor) throws(Errno) {
+        let file: SharedDescriptor = try open(O_WRONLY | O_NONBLOCK)
+        let old: stat = try file.descriptor.status()
+        guard old.kind == .file else { throw .invalidArgument }
+        let size: Int = try source.descriptor.status().st_size
+        if size > 0, [ENOSPC, EDQUOT].contains(posix_fallocate(file.descriptor.number, 0, size)) {
+            _ = ftruncate(file.descriptor.number, old.st_size)
+            throw .noSpace
+        }
+        // The kernel leaves the setuid bit on a file that root writes.
+        if old.st_mode & 0o6000 != 0 { try checked(fchmod(file.descriptor.number, old.st_mode & 0o777)) }
+        var offset: Int = 0
+        while offset < size {
+            let piece: [UInt8] = try source.descriptor.read(upTo: ContainerFileLimits.pieceBytes, at: offset)
+            if piece.isEmpty { break }
+            try file.descriptor.write(all: piece)
+            offset += piece.count
+        }
+        try checked(ftruncate(file.descriptor.number, offset))
+        try file.descriptor.synchronize()
+    }
+
+    func openForReading() throws(Errno) -> SharedDescriptor { try open(O_RDONLY | O_NONBLOCK) }
+
     func remove() throws(Errno) { try File.removeTree(name, in: folder.descriptor) }
 }
 

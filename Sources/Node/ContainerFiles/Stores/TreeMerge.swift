@@ -6,13 +6,14 @@ import Primitives
 /// Moves an unpacked upload to its place. Folders are merged, and files replaced one by one.
 enum TreeMerge {
     /// Changes nothing if a file and a folder have the same path.
-    static func merge(_ new: StorePlace, into target: StorePlace, title: String) throws {
+    static func merge(_ new: StorePlace, into target: StorePlace, title: String, _ mounted: MountedEntries) throws {
         try walk(new, target, title, depth: 0) { _, _ in }
         try walk(new, target, title, depth: 0) { new, target in
             let existing: stat? = try target.status()
+            if mounted.hasFile(existing) { return try target.rewrite(from: try new.openForReading()) }
             try own(new, like: try existing ?? target.folder.descriptor.status(), depth: 0)
             if let existing, existing.kind == .file, try new.status()?.kind == .file {
-                let file: SharedDescriptor = try new.open(O_RDONLY | O_NONBLOCK)
+                let file: SharedDescriptor = try new.openForReading()
                 try checked(fchmod(file.descriptor.number, existing.st_mode & 0o777))
             }
             try new.move(to: target)

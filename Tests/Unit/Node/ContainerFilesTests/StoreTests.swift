@@ -13,7 +13,7 @@ struct StoreTests {
         let place: TestContainer
         let store: OpenStore
 
-        init(_ script: String = "true", subpath: [String] = []) async throws {
+        init(_ script: String = "true", subpath: [String] = [], mounted: [String] = []) async throws {
             place = try TestContainer(
                 """
                 mkdir -p outside data/sub && echo secret > outside/key && cd data && chown 70:71 sub
@@ -21,7 +21,9 @@ struct StoreTests {
                 \(script)
                 """)
             let root = StoreRoot(name: "shop", folder: place.folder + "/data", subpath: subpath)
-            store = try await OpenStore(root, files: try ContainerFiles())
+            store = try await OpenStore(root, files: try ContainerFiles()) {
+                mounted.map { root.folder + "/" + $0 }
+            }
         }
 
         @discardableResult
@@ -169,17 +171,43 @@ struct StoreTests {
         #expect(await code { try await volume.store.rename(["key"], to: ["sub"]) } == .alreadyExists)
     }
 
+    @Test func aMountedFileKeepsItsInodeAndAMountedFolderItsName() async throws {
+        let volume = try await Volume(
+            "mkdir sub/own && echo 'first text' > sub/conf && ln sub/conf ../held",
+            mounted: ["", "sub/conf", "sub/own"])
+        try await volume.write("second\n".utf8, to: "sub", "conf")
+        #expect(try volume.run("cat ../held") == "second\n")
+        try await volume.write(try volume.tar("echo third > top/conf"), to: "sub", isArchive: true)
+        #expect(try volume.run("cat ../held") == "third\n")
+        let saved: [UInt8] = try volume.tar("rm -r top && echo fourth > top")
+        let kept: String? = try await volume.write(saved, to: "sub", "conf", isArchive: true, replacing: .aside).KeptAs
+        #expect(try volume.run("cat ../held 'sub/\(kept ?? "")'") == "fourth\nthird\n")
+        #expect(
+            await code { try await volume.write(saved, to: "sub", "own", isArchive: true, replacing: .aside) }
+                == .conflict)
+        #expect(await code { try await volume.store.rename(["sub"], to: ["other"]) } == .conflict)
+        #expect(await code { try await volume.store.remove(["sub", "conf"]) } == .conflict)
+    }
+
+    @Test func anUploadRemovesTheRemainsOfACrashedOne() async throws {
+        let volume = try await Volume("mkdir -p sub/.swarm-upload-1-2/top && touch sub/.swarm-upload-1-3")
+        try await volume.write([1], to: "sub", "a")
+        #expect(try volume.run("ls -A sub") == "a\n")
+    }
+
     @Test func aBackupsArchiveBeginsAtTheFolderAndKeepsTheBytesOfNames() async throws {
         let place = try TestContainer("mkdir -p _data/é/d out && echo x > \"_data/é/d/$(printf 'a\\377')\"")
-        let dumped: [UInt8] = try archive(of: "_data/é/d", in: place.folder)
-        var entry = Docker.FileEntry(Name: "é", Kind: .folder)
-        entry.Mode = 0o755
-        let body = try BackupFiles(store: "shop", path: ["é"], inSnapshot: "/_data/é").read(entry, asArchive: false) {
+        try shell("touch '\(place.folder)/_data/é/pipe'")
+        let dumped: [UInt8] = try archive(of: "_data/é/pipe _data/é/d", in: place.folder)
+        var found = Docker.FileList(Entry: Docker.FileEntry(Name: "é", Kind: .folder))
+        found.Entry.Mode = 0o755
+        found.Entries = [Docker.FileEntry(Name: "pipe", Kind: .other)]
+        let body = try BackupFiles(store: "shop", path: ["é"], inSnapshot: "/_data/é").read(found, asArchive: false) {
             try $0(dumped)
         }
         var bytes: [UInt8] = []
         for try await piece in body { bytes += piece.readableBytesView }
-        #expect(
-            try shell("cd '\(place.folder)' && tar -x -C out && diff -r _data out && ls out", input: bytes) == "é\n")
+        let script: String = "cd '\(place.folder)' && rm _data/é/pipe && tar -x -C out && diff -r _data out && ls out"
+        #expect(try shell(script, input: bytes) == "é\n")
     }
 }
