@@ -6,7 +6,8 @@ requests per second, for at least SECONDS (500) and at least REQUESTS (0) in all
 name, from a container by its own name (resolved only once), and from outside by its published port and by its host
 name. Each route has three lanes: new connections, keep-alive connections, and new connections from reused client ports.
 Meanwhile the service is updated UPDATES (20) times. During some updates a node is drained, the leader is killed, the
-update is rolled back halfway, or every swarmd in turn is killed and restarted.
+update is rolled back halfway, or every swarmd in turn is killed and restarted. BY_TASKS=0 leaves out the tasks' name,
+whose clients make every drain take its full time.
 
 Each lost request is printed at once, with the step in progress; web-load.py defines when one has failed or hangs.
 Exits with 1 if today's programs lost a request, except in the short form.
@@ -26,6 +27,7 @@ REQUESTS = setting("REQUESTS", 0, 0)
 SECONDS = max(setting("SECONDS", 500.0, 40), REQUESTS / RATE)
 UPDATES = setting("UPDATES", 20, 5)
 REPLICAS = setting("REPLICAS", 6, 6)
+BY_TASKS = setting("BY_TASKS", 1, 1)
 PORT = 8080
 SERVICE = "shop_web"
 # Timeout for a step such as an update, which normally takes seconds.
@@ -197,7 +199,7 @@ def measure(lab):
     cluster.wait("the front door serves", lambda: all(node["Serving"] for node in cluster.get("/swarm/http")["Nodes"]))
     hosts = ",".join(f"{lab.prefix}.{11 + index}" for index in range(len(lab.nodes)))
     diary.say("requests begin")
-    names = [f"tasks' name=tasks.{SERVICE}:80", f"name looked up once={SERVICE}!:80"]
+    names = [f"tasks' name=tasks.{SERVICE}:80"] * bool(BY_TASKS) + [f"name looked up once={SERVICE}!:80"]
     loads = [
         Load(lab, CLIENT, RATE / 2, names, diary, inside, reuses_ports=True),
         Load(lab, "outside", RATE / 2, [f"published port={hosts}:{PORT}", f"host name={hosts}:80"], diary, reuses_ports=True)]
