@@ -18,6 +18,12 @@ public enum Firewall {
         _ = try run(ruleset, flags: 0)
     }
 
+    /// Like ``apply(_:)``, but returns before the kernel has freed what the commands delete. That takes a grace period of
+    /// RCU, some 15 ms, and whoever closes a netfilter socket in the namespace meanwhile waits for it.
+    static func applyWithoutCleanup(_ ruleset: String) throws(Refusal) {
+        _ = try run(ruleset, flags: 0, closesLate: true)
+    }
+
     /// Whether the kernel would take the commands. It keeps none of them.
     public static func accepts(_ commands: String) -> Bool { (try? run(commands, flags: 0, isTrial: true)) != nil }
 
@@ -56,11 +62,15 @@ public enum Firewall {
 
     /// Runs on a thread with its own descriptor table, because the library calls select(2), which cannot handle
     /// descriptors above 1,023.
-    private static func run(_ commands: String, flags: UInt32, isTrial: Bool = false) throws(Refusal) -> String {
+    private static func run(_ commands: String, flags: UInt32, isTrial: Bool = false, closesLate: Bool = false)
+        throws(Refusal) -> String
+    {
         let result: Result<String, Refusal>
         do throws(Errno) {
             result = try SystemThread.runWithOwnDescriptors(name: "nftables") {
-                do throws(Refusal) { return .success(try runHere(commands, flags: flags, isTrial: isTrial)) } catch {
+                do throws(Refusal) {
+                    return .success(try runHere(commands, flags: flags, isTrial: isTrial, closesLate: closesLate))
+                } catch {
                     return .failure(error)
                 }
             }
@@ -72,11 +82,15 @@ public enum Firewall {
     private static let librarySocket: Int32 = 3
 
     // Use a new context for each call: its netlink socket stays in the namespace where it was opened.
-    private static func runHere(_ commands: String, flags: UInt32, isTrial: Bool) throws(Refusal) -> String {
+    private static func runHere(_ commands: String, flags: UInt32, isTrial: Bool, closesLate: Bool) throws(Refusal)
+        -> String
+    {
         guard let context = nft_ctx_new(UInt32(NFT_CTX_DEFAULT)) else {
             throw Refusal(message: "opening nftables: \(Errno.current)")
         }
         defer { nft_ctx_free(context) }
+        // The copy keeps the socket open until the kernel drops this thread's descriptors, which is after the join.
+        if closesLate { _ = dup(librarySocket) }
         // A transaction must fit into the send buffer, which older libraries enlarge only for the machine's root.
         if OuterNamespace.current != nil {
             var bytes = Int32.max

@@ -34,6 +34,15 @@ final class ServiceTranslator: Sendable {
         var isSweeping = false
     }
 
+    /// Reads the generation of the rules in the namespace in which it was made.
+    private final class GenerationReader {
+        private var socket: NetlinkSocket
+
+        init() throws(Errno) { socket = try NetlinkSocket(.netfilter) }
+
+        func read() -> UInt32? { try? socket.rulesGeneration() }
+    }
+
     private let state = Mutex(State())
 
     deinit { state.withLock { $0.sweeper?.stop() } }
@@ -67,6 +76,9 @@ final class ServiceTranslator: Sendable {
     func follow(
         _ wanted: [TaskID: VirtualIPTable], _ namespaces: [TaskID: SharedDescriptor], _ thread: NamespaceThread
     ) {
+        // Closing a reader waits for the kernel's cleanup in its namespace. Closed at the end, all wait together.
+        var readers: [GenerationReader?] = []
+        defer { withExtendedLifetime(readers) {} }
         for (task, table) in wanted.sorted(by: { $0.key < $1.key }) {
             guard let namespace = namespaces[task] else { continue }
             let applied = state.withLock { state in
@@ -76,8 +88,10 @@ final class ServiceTranslator: Sendable {
                 return container.rules
             }
             if applied?.table == table { continue }
+            let reader: GenerationReader? = try? thread.inside(namespace) { try GenerationReader() }
+            readers.append(reader)
             let written = Result {
-                try changeRules(of: task, in: namespace, thread) {
+                try changeRules(of: task, reader, ofNames: false) {
                     try write(table, after: applied, in: namespace, thread)
                 }
             }
@@ -129,7 +143,7 @@ final class ServiceTranslator: Sendable {
     ) throws -> VirtualIPRules {
         func apply(_ commands: String) throws {
             try thread.inside(namespace) {
-                try Firewall.apply(commands)
+                try Firewall.applyWithoutCleanup(commands)
                 FlowTracking.adapt()
             }
         }
@@ -288,10 +302,16 @@ extension ServiceTranslator {
         of task: TaskID, in namespace: SharedDescriptor, _ thread: NamespaceThread, ofNames: Bool = false,
         _ change: () throws -> Result
     ) throws -> Result {
-        let before = generation(in: namespace, thread)
+        let reader: GenerationReader? = try? thread.inside(namespace) { try GenerationReader() }
+        return try changeRules(of: task, reader, ofNames: ofNames, change)
+    }
+
+    private func changeRules<Result>(
+        of task: TaskID, _ reader: GenerationReader?, ofNames: Bool, _ change: () throws -> Result
+    ) throws -> Result {
+        let before: UInt32? = reader?.read()
         let result = try change()
-        let after = generation(in: namespace, thread)
-        noteChange(of: task, from: before, to: after, ofNames: ofNames)
+        noteChange(of: task, from: before, to: reader?.read(), ofNames: ofNames)
         return result
     }
 
