@@ -169,7 +169,8 @@ extension RevisionHistory {
     /// be another one, which is about to deploy.
     private func lastAuthor(among services: [Service], of stack: String, in tables: ClusterTables) -> Author? {
         let known = entries.last?.services ?? []
-        let changed = services.filter { service in !known.contains { $0.isSameRevision(as: service.spec) } }
+        let byName: [String: ServiceSpec] = Dictionary(known.map { ($0.name, $0) }) { first, _ in first }
+        let changed = services.filter { byName[$0.spec.name]?.isSameRevision(as: $0.spec) != true }
         var last = changed.max { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }
             .map { (index: $0.meta.specVersion, author: $0.author) }
         let removed = Set(known.map(\.name)).subtracting(services.map(\.spec.name))
