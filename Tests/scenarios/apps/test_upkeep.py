@@ -1,6 +1,7 @@
 """Restarts, the volumes and networks of other nodes, and a colleague's way into a running stack."""
 
 import json
+import shlex
 import shutil
 import unittest
 from typing import Any
@@ -51,6 +52,10 @@ class Upkeep(UpkeepCase):
         self.deploy({"services": services})
         self.assertEqual(self.ids("app", "db"), restarted)
         self.fails_with("is a job", self.swarmctl, "service", "restart", f"{self.name}_job")
+        # A script that discards the output asks whether the name is taken.
+        inspect = shlex.join(self.command("swarmctl", "service", "inspect", "migrate"))
+        self.assertIn(f"{self.name}_migrate", self.execute("sh", "-c", inspect).stdout)
+        self.fails_with("service migrate not found", self.execute, "sh", "-c", f"{inspect} >/dev/null")
 
     def test_manager_deletes_a_volume_and_creates_a_network_on_a_worker(self) -> None:
         volume = f"n2/{self.name}_data"
