@@ -60,7 +60,7 @@ export function removedStacks() {
     {title: "", parts: name => [Object.assign(link("Deploy again", `#/deploy/${encodeURIComponent(name)}`, "button"), {ariaLabel: `Deploy ${name} again`}),
       rowButton("Delete the files", `of ${name}`, () => removeFiles(name, refresh))]},
   ], "", name => name);
-  const part = section("Removed stacks", [], element("p", {className: "faint"}, "The cluster keeps their last files."), list, problem,
+  const part = section("Removed stacks", [], element("p", {className: "about"}, "The cluster keeps their last files."), list, problem,
     commandLine(command("stack", "ls", "--removed")));
   async function refresh() {
     try {
