@@ -52,8 +52,8 @@ class Upkeep(UpkeepCase):
         self.deploy({"services": services})
         self.assertEqual(self.ids("app", "db"), restarted)
         self.fails_with("is a job", self.swarmctl, "service", "restart", f"{self.name}_job")
-        # A script that discards the output asks whether the name is taken.
-        inspect = shlex.join(self.command("swarmctl", "service", "inspect", "migrate"))
+        # A script that discards the output asks whether the name is taken. The stack's own folder would find it.
+        inspect = "cd / && " + shlex.join(self.command("swarmctl", "service", "inspect", "migrate"))
         self.assertIn(f"{self.name}_migrate", self.execute("sh", "-c", inspect).stdout)
         self.fails_with("service migrate not found", self.execute, "sh", "-c", f"{inspect} >/dev/null")
 
