@@ -59,6 +59,11 @@ package struct DashboardEnable: ClusterCommand {
             throw ValidationError(
                 "--host and --port cannot be used together: a host name has the reverse proxy's ports")
         }
+        if httpHost != nil, listen != nil || !hostNames.isEmpty || !trustedProxies.isEmpty {
+            throw ValidationError(
+                "--host is for the cluster's reverse proxy, and --listen, --host-name and --trusted-proxy are for one of "
+                    + "your own: choose one way")
+        }
         guard let listen else { return }
         if port != nil { throw ValidationError("--listen and --port cannot be used together: --listen has the port") }
         if DashboardAddress(listen) == nil {
