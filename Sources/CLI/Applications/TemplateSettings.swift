@@ -21,6 +21,7 @@ struct TemplateSettings {
     init(_ text: String, stack: String, host: String, given: [String: String], needed: [String] = []) throws {
         let root: TOML
         do { root = try TOML(text) } catch { throw CommandFailure("template.toml: \(CommandFailure.text(of: error))") }
+        try Self.checkSize(of: root)
         (self.host, environment["APP_NAME"]) = (host, stack)
         var definitions: [(name: String, text: String)] =
             root["variables"]?["APP_NAME"] == nil ? [("APP_NAME", stack)] : []
@@ -57,6 +58,19 @@ struct TemplateSettings {
             if names.isEmpty || path.hasSuffix("/") { continue }
             files["files/" + names.joined(separator: "/")] = try values.expanded(
                 mount["content"]?.text, for: "generated")
+        }
+    }
+
+    private static func checkSize(of root: TOML) throws {
+        let sections: [(name: String, value: TOML?, limit: Int)] = [
+            ("variables", root["variables"], AppLimits.entries),
+            ("config.env", root["config"]?["env"], AppLimits.entries),
+            ("config.mounts", root["config"]?["mounts"], AppLimits.entries),
+            ("config.domains", root["config"]?["domains"], AppLimits.domains),
+        ]
+        for (name, value, limit) in sections {
+            guard let value, value.members.count + value.items.count > limit else { continue }
+            throw CommandFailure("template.toml: \(name) has more than the limit of \(limit) entries")
         }
     }
 
