@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 import unittest
 
 from dashboard import PASSWORD, PICTURES
@@ -118,6 +119,8 @@ class RealProviders(LabCase):
                   'await press("Log in")')
         self.assertEqual(grace.run('await see("#caller", "grace"); return location.href'), f"{self.url}/#/stacks")
         self.assertEqual(self.bed.get("/users/grace")["Deploy"], ["shop"])
+        provider.send_signal(signal.SIGSTOP)
+        self.fails_with("no answer within 10 s", self.swarmctl, "dashboard", "oidc", "test")
         provider.kill()
         provider.wait()
         self.fails_with("connection refused", self.swarmctl, "dashboard", "oidc", "test")
