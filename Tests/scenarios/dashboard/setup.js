@@ -4,6 +4,8 @@ const {element} = await import("./elements.js");
 const {post} = await import("./requests.js");
 const fill = async values => { for (const [name, value] of Object.entries(values)) await type(`[name=${name}]`, value); };
 const typePassword = password => type("[autocomplete=current-password]", password);
+// A form asks for the password until it has learnt that this browser came by a link.
+const needNoPassword = () => until("no field for the password", () => all("[autocomplete=current-password]")[0].disabled);
 const saveDownloadsIn = downloadPath => devTools("Page.setDownloadBehavior", {behavior: "allow", downloadPath});
 const refusalOf = (path, wish) => post(path, wish).then(() => "", error => error.message);
 
@@ -24,6 +26,7 @@ async function beginKit(fields) {
   await see(".about", "Nothing is backed up");
   await press("Set up backups");
   await fill(fields);
+  await needNoPassword();
 }
 
 async function awaitFirstBackup() {
@@ -139,6 +142,7 @@ const stories = {
   async ofRoot() {
     await openSettings("Backups");
     await press("Download the kit");
+    await needNoPassword();
     await press("Download");
     await see("[role=alert].bad", "the SSH key with which the manager's root logs in");
     return refusalOf("setup/kit", {password: given.password, repository: {Location: given.location}});
@@ -156,6 +160,7 @@ const stories = {
     await saveDownloadsIn(`${given.downloads}/changed`);
     await press("Change the credentials");
     await fill({AWS_ACCESS_KEY_ID: "other-id", AWS_SECRET_ACCESS_KEY: "other-key"});
+    await needNoPassword();
     await confirmWith("Save and download", "--to s3:s3.test/bucket/kit --env-file FILE");
     await press("Back up now");
     await confirmWith("Back up", "swarmctl kit backup");
