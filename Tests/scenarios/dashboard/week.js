@@ -124,7 +124,7 @@ const stories = {
     await deployDraft();
     await see(".ways .remedies", "Roll back", 90);
     await shoot("failed");
-    await press("Show the log");
+    await press("Read its log");
     await see(".log", "/gone");
     await shoot("log");
     await press("Close");

@@ -73,7 +73,7 @@ function changes(store, done) {
       title: `Bring back ${lastName(place)}`, verb: "Bring back", seconds: backupSeconds,
       path: address("files/restore", {...place, node: store.NodeID, from: backup}),
       cost: () => `${shownName(place.path)} returns from the backup ${shortBackup(backup)} to ${storeTitle(store)}. `
-        + "Whatever has that name now is kept next to it, under another name.",
+        + "Whatever has that name now is kept in a folder next to it.",
       waiting: () => "The cluster is reading the backup. That goes on if you close this.",
       outcome: ({KeptAs}) => [`${lastName(place)} is back.${KeptAs ? ` The one that it replaces is now ${shownName(KeptAs)}.` : ""}`, "good"],
     }),

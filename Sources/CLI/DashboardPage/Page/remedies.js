@@ -24,14 +24,16 @@ function showLog(subject, name, words) {
 const serviceNamed = name => cluster.services.find(row => row.Name === name);
 const nodeNamed = name => cluster.nodes.find(row => row.ID === name) ?? cluster.nodes.find(row => row.Hostname === name);
 
-// Each of these returns a function that makes the control for a remedy, or nothing.
-const toPage = (title, href) => () => link(title, href, "button");
-const toAdminPage = (title, href) => () => isAdmin() && link(title, href, "button");
-const toStack = (title, tab) => ({Values: [name]}) => name && link(title, stackAddress(name) + tab, "button");
-const toService = title => ({Values: [name]}) => serviceNamed(name) && link(title, `#/services/${serviceNamed(name).ID}`, "button");
+// Each of these returns a function that makes the control for a remedy, or nothing. Without a title, a control has
+// the remedy's purpose as its text.
+const toPage = href => ({Purpose}) => link(Purpose, href, "button");
+const toAdminPage = href => remedy => isAdmin() && toPage(href)(remedy);
+const toStack = (tab, title) => ({Purpose, Values: [name]}) => name && link(title ?? Purpose, stackAddress(name) + tab, "button");
+const toService = title => ({Purpose, Values: [name]}) =>
+  serviceNamed(name) && link(title ?? Purpose, `#/services/${serviceNamed(name).ID}`, "button");
 const onService = (title, action) => remedy => {
   const service = serviceNamed(remedy.Values[0]);
-  return service && mayDeploy(service.Stack) && button(title, () => action(serviceNamed(service.Name) ?? service, remedy));
+  return service && mayDeploy(service.Stack) && button(title ?? remedy.Purpose, () => action(serviceNamed(service.Name) ?? service, remedy));
 };
 const onNode = (title, action) => ({Values: [name]}) => isAdmin() && nodeNamed(name) && button(title, () => action(nodeNamed(name)));
 const request = (verb, path, cost, options = {}) => remedy => isAdmin() && button(verb, () => act({
@@ -39,7 +41,7 @@ const request = (verb, path, cost, options = {}) => remedy => isAdmin() && butto
   wish: () => ({values: remedy.Values, name: remedy.Values[0]}), outcome: sentences, ...options,
 }));
 
-const serviceLog = onService("Show the log", ({ID, Name}) => showLog({service: ID}, Name, ["service", "logs", Name]));
+const serviceLog = onService(null, ({ID, Name}) => showLog({service: ID}, Name, ["service", "logs", Name]));
 const runJob = (service, remedy) => act({
   title: `Run ${service.Name}`, verb: "Run", path: `services/${service.ID}/restart`, same: () => remedy.Command,
   cost: () => "The job runs again now.",
@@ -49,9 +51,9 @@ const runJob = (service, remedy) => act({
 const controls = () => ({
   "service logs <service>": serviceLog,
   "service logs --tail 20 <service>": serviceLog,
-  "service ps <service>": toService("Show its tasks"),
-  "service ps --no-trunc <service>": toService("Show its tasks"),
-  "service stats <service>": toService("Show its usage"),
+  "service ps <service>": toService(),
+  "service ps --no-trunc <service>": toService(),
+  "service stats <service>": toService(),
   "service rollback <service>": onService("Roll back", (service, remedy) => rollBack(service, remedy.Purpose)),
   "service update --force <service>": onService("Restart", restart),
   "service run <service>": onService("Run", runJob),
@@ -60,21 +62,21 @@ const controls = () => ({
   "volume release <service> <node>": request("Start without the folders", "remedy/release",
     "The task starts on another node, with whatever that node has at these paths, and then stays there. Nothing is deleted.",
     {isHarmful: true}),
-  "volume ls --cluster": toPage("Show the volumes", "#/volumes"),
-  "volume repository ls": toAdminPage("Show the backups", "#/settings/backups"),
-  "node ls": toPage("Show the nodes", "#/nodes"),
-  "node ls --filter role=manager": toPage("Show the nodes", "#/nodes"),
+  "volume ls --cluster": toPage("#/volumes"),
+  "volume repository ls": toAdminPage("#/settings/backups"),
+  "node ls": toPage("#/nodes"),
+  "node ls --filter role=manager": toPage("#/nodes"),
   "node activate <node>": onNode("Activate", activate),
   "node update --availability active <node>": onNode("Activate", activate),
   "node drain <node>": onNode("Drain", drain),
-  "stack status <stack>": toStack("Show the deployment", "/deployments"),
-  "stack outdated <stack>": toStack("Show the updates", "/updates"),
-  "stack approve <stack> <commit>": toStack("Review the commit", ""),
-  "git inspect <stack>": toStack("Show the source", ""),
+  "stack status <stack>": toStack("/deployments"),
+  "stack outdated <stack>": toStack("/updates"),
+  "stack approve <stack> <commit>": toStack("", "Review the commit"),
+  "git inspect <stack>": toStack(""),
   "git sync <stack>": request("Poll", "setup/git/sync", "A new commit is deployed.", {outcome: printed}),
   "http renew <host>": request("Renew", "remedy/renew", "The cluster orders a certificate with a new key."),
   "notify test <name>": request("Test", "setup/receivers/test", "The receiver gets a message.", {outcome: printed}),
-  "kit create FILE --to <name>": toAdminPage("Set up backups", "#/settings/backups"),
+  "kit create FILE --to <name>": toAdminPage("#/settings/backups"),
   "kit backup": request("Back up", "setup/kit/backup", "Containers are frozen for at most 10 seconds.",
     {outcome: printed, seconds: backupSeconds}),
   "kit include <folder>": request("Include", "remedy/include", "The recovery kit saves it, whatever its size."),
@@ -84,7 +86,8 @@ const controls = () => ({
 function remedyRow(remedy) {
   const control = controls()[remedy.Pattern]?.(remedy);
   if (!control) return [box("", `${remedy.Purpose}: `, element("code", {}, remedy.Command))];
-  return control.hash === location.hash ? [] : [box("offered", control, element("span", {}, remedy.Purpose))];
+  const purpose = control.textContent === remedy.Purpose ? [] : [element("span", {}, remedy.Purpose)];
+  return control.hash === location.hash ? [] : [box("offered", control, ...purpose)];
 }
 
 export function remedyList() {
