@@ -19,6 +19,7 @@ from harness import IMAGE, ROOT, LabCase, slow
 
 POSTGRES = ROOT / ".build/databases/postgres-15.tar"
 ON_WORKER = {"placement": {"constraints": ["node.hostname == n2"]}, "update_config": {"monitor": "1s"}}
+SLOTS = "/swarm/volumes/slots"
 ODD_NAME = "<img id=markup src=x>\n\"a\" & b.html"
 
 
@@ -131,6 +132,13 @@ class WeekInTheBrowser(FileCase):
             self.swarmctl("volume", "repository", "add", repository, RESTIC_PASSWORD="a lantern in the orchard")
         self.swarmctl("volume", "backup", f"n2/{volume}")
 
+    def await_data(self) -> None:
+        """Waits until the managers know that the task has written to its volume."""
+        filters = {"service": [f"{self.name}_web"]}
+        self.becomes(
+            lambda: [slot["Written"] and "NodeID" in slot for slot in self.bed.get(SLOTS, filters=filters)], [True]
+        )
+
     def test_a_dump_a_lost_picture_and_a_broken_release(self) -> None:
         self.swarmctl("image", "import", POSTGRES, "files:1")
         options = ("--target=postgres", "--build-arg=FILES=files:1", "--build-arg=VERSION=15")
@@ -175,7 +183,10 @@ class WeekInTheBrowser(FileCase):
     def test_a_renamed_volume_continues_with_its_data_or_empty(self) -> None:
         self.deploy({"services": {"web": self.site()}, "volumes": {"uploads": {}}})
         self.shell("echo teapot >/uploads/photo")
-        for story, volume, files in ("volume", "second", "photo"), ("empty", "third", ""):
+        for story, old, volume, files in ("volume", "uploads", "second", "photo"), ("empty", "second", "third", ""):
+            self.await_data()
+            # Only the rename of a protected volume waits for a choice.
+            self.back_up(f"{self.name}_{old}")
             (former,) = self.tasks(f"{self.name}_web")
             renamed = {"services": {"web": self.site(volumes=[f"{volume}:/uploads"])}, "volumes": {volume: {}}}
             self.deploy(renamed, "--detach")
@@ -189,6 +200,7 @@ class WeekInTheBrowser(FileCase):
         self.shell("echo teapot >/uploads/photo")
         self.back_up(f"{self.name}_uploads")
         self.shell("touch /uploads/later")
+        self.await_data()
         self.kill("n2")
         self.addCleanup(self.start, "n2")
         self.browse("lost")

@@ -207,9 +207,9 @@ const stories = {
     await continueWith("Start empty", "Start empty", "--empty");
   },
   async lost() {
-    await see(".remedies", `Choose its data\nFor ${stack}_web`, 120);
+    await see(".remedies", `See what ${stack}_web waits for`, 120);
     await shoot("lost-node");
-    all(".remedies .offered").find(node => node.innerText.includes(`${stack}_web`)).firstChild.click();
+    await press(`See what ${stack}_web waits for`);
     await continueWith("Use the backup", "Use", "--backup");
   },
 };

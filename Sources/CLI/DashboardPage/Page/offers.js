@@ -14,8 +14,10 @@ const askedServices = 5;
 const isEmpty = choice => !choice.volume && !choice.backup;
 const verbOf = choice => isEmpty(choice) ? "Start empty" : "Use";
 
-const useData = ({data, place, choice, command}, done) => act({
-  title: isEmpty(choice) ? "Start with an empty volume" : `Continue with the ${data} (${place})`, verb: verbOf(choice), path: "remedy/data",
+const dataText = ({data, place, time, choice}) => `the ${data} ${choice.backup ? `of ${time}` : `on ${place}`}`;
+
+const useData = ({choice, command, ...row}, done) => act({
+  title: isEmpty(choice) ? "Start with an empty volume" : `Continue with ${dataText({choice, ...row})}`, verb: verbOf(choice), path: "remedy/data",
   isHarmful: isEmpty(choice) || choice.needsForce, seconds: backupSeconds, same: () => command, wish: () => choice, outcome: sentences, done,
   inputs: onlyIf(choice.needsForce, () => element("label", {className: "choice bad"}, element("input", {type: "checkbox", required: true}),
     "The unreachable node is off, so it no longer runs this task")),
@@ -31,7 +33,7 @@ export function dataOffers(service) {
   const part = offer => {
     const rows = table([field("Data", "data"), longField("Where", "place"), field("Time", "time"), field("Size", "size"),
       {title: "", parts: row => onlyIf(row.choice, () => Object.assign(button(verbOf(row.choice), () => useData(row, askSoon)),
-        {ariaLabel: isEmpty(row.choice) ? null : `Use the ${row.data} (${row.place})`}))},
+        {ariaLabel: isEmpty(row.choice) ? null : `Use ${dataText(row)}`}))},
     ], "", row => offer.rows.indexOf(row));
     rows.show(offer.rows);
     return section(offer.title, [], rows, ...offer.notes.map(note => element("p", {className: "faint"}, note)));

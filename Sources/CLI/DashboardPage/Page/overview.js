@@ -12,9 +12,10 @@ import {deployLink} from "./stacks.js";
 
 const shownEvents = 200, shownTroubles = 8, stepsSeconds = 15;
 
-// A lost node's problem also offers the choice of data for each service that waits for that node.
-const remediesOf = ({Remedies, Consequences}) => [...Remedies, ...Consequences.flatMap(problem => problem.Remedies)
-  .filter(remedy => remedy.Pattern === "volume use <service> <volume>").map(remedy => ({...remedy, Purpose: `For ${remedy.Values[0]}`}))];
+// A lost node's problem also leads to each service that waits for that node, whose page offers the choice of its data.
+const remediesOf = ({Object: subject, Remedies, Consequences}) => [...Remedies,
+  ...Consequences.filter(problem => subject === "node" && problem.Kind === "replicas-missing").slice(0, shownTroubles)
+    .map(({Name}) => ({Purpose: `See what ${Name} waits for`, Pattern: "service ps <service>", Values: [Name], Command: command("service", "ps", Name)}))];
 
 // The list of troubles: what, since when, why, and the last lines of the task that failed.
 export function troubles() {
