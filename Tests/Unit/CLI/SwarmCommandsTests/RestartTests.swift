@@ -23,7 +23,7 @@ import Testing
     @Test func `Dependencies restart first, jobs stay, and the next deployment changes nothing`() async throws {
         try await FakeEngine.serve { engine in
             let folder: ComposeFolder = try ComposeFolder()
-            #expect(try await folder.stack("deploy", Self.file, "--detach", on: engine).status == 0)
+            #expect(try await folder.stack("deploy", Self.file, on: engine).status == 0)
             let result = try await swarmctl("stack", "restart", "--detach", "app", on: engine)
             #expect(result.stdout == "app_once is a job, and is not restarted\napp_db\napp_app\n", "\(result)")
             let before: [Service] = try await engine.cluster.tables().services(ofStack: "app")
