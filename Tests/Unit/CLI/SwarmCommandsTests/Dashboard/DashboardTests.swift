@@ -177,10 +177,11 @@ import Testing
         let head = String(buffer: DashboardAnswer.text("no", .forbidden).head)
         #expect(head.hasPrefix("HTTP/1.1 403 Forbidden\r\n") && head.hasSuffix("\r\n\r\n"))
         #expect(head.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self';"))
-        // A namespace, the text of a QR code, and examples in forms. Nothing loads them.
+        // A namespace, the text of a QR code, examples in forms, and the link of a published port. Nothing loads them.
         let texts = [
             "http://www.w3.org/2000/svg", "otpauth://totp/", "https://user:password@store.example.com/path",
             "https://ntfy.example/topic", "https://api.telegram.org/botTOKEN/", "smtp://USER@SERVER",
+            "://${nodeHost()}:${number}/",
         ]
         // Data from the cluster is never interpreted as markup.
         for file in DashboardFile.all where !["xterm.", "codemirror."].contains(where: file.name.hasPrefix) {
