@@ -169,7 +169,7 @@ const stories = {
     location.hash = "#/settings";
     await see("#view", "for administrators");
     const wishes = {
-      "setup/kit": {password: "", repository: {Location: given.downloads}}, "setup/join": {name: "manager"}, "setup/kit/disable": {},
+      "setup/kit": {password: given.password, repository: {Location: given.downloads}}, "setup/join": {name: "manager"}, "setup/kit/disable": {},
       "setup/receivers": {Name: "mine", URL: given.url}, "setup/images": {name: "off"}, "setup/registries/remove": {name: given.registry},
       "setup/allow": {name: "shop", hosts: ["bank.test"], ports: [], asItRuns: false},
     };
