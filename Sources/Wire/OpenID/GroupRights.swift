@@ -27,6 +27,12 @@ extension IdentityProvider.Group {
         // The name of an LDAP group has such signs itself.
         guard let sign: String.Index = rule.lastIndex(of: "=") else { throw wrong }
         name = String(rule[..<sign].stripped)
+        // Each part of such a name has a sign, so a last part without one follows another rule.
+        guard !name.contains("=") || name.split(separator: ",").last?.contains("=") == true else {
+            throw Failure(
+                .invalidArgument,
+                "\(rule.quoted) has several rules: give each one, such as GROUP=admin, its own --group or its own line")
+        }
         let role: [Substring] = rule[sign...].dropFirst().split(separator: ":", omittingEmptySubsequences: false)
         let patterns: [String] = role[role.count - 1].split(separator: ",", omittingEmptySubsequences: false).map {
             String($0.stripped)

@@ -24,7 +24,7 @@ struct ProviderSettingsTests {
 
     @Test(arguments: [
         "", "ops", "=admin", "ops=", "ops=root", "ops=admin:shop", "ops=viewer", "ops=viewer:", "a=viewer:b/c",
-        "a=viewer:b:c", "a=deployer:b,",
+        "a=viewer:b:c", "a=deployer:b,", "shop=deployer:shop,ops=admin", "ops=admin,dev=admin",
     ])
     func `A wrong rule is refused`(rule: String) {
         expectRefusal("GROUP=admin") { try changed { $0.Groups = [rule] } }
