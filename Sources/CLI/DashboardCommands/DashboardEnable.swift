@@ -103,6 +103,13 @@ package struct DashboardEnable: ClusterCommand {
                     + (try DashboardCertificate.fingerprint(of: served.Certificate ?? "")))
         }
         let address = served.URL ?? ""
+        if let provider = try? await engine.signOn(), !provider.Issuer.isEmpty,
+            !provider.DashboardURLs.contains(address)
+        {
+            Console.warning(
+                "single sign-on does not work at this address yet: run \(Remedy.signOnAt(address)), and give the "
+                    + "provider the redirect URL that this prints")
+        }
         guard let invitation else {
             Console.line("The dashboard is at \(address)")
             return Console.error("For a lost password, run `swarmctl user invite NAME --browser`.")

@@ -75,6 +75,8 @@ class SingleSignOn(LabCase):
         self.assertTrue(all("shop=deployer:shop" in text for text in shown), shown)
         self.assertNotIn(SECRET, json.dumps([shown, self.bed.get("/swarm"), self.bed.get("/audit")]))
         self.assertEqual(admin.ask("/provider", {"change": {"Groups": ["all=admin"]}, "password": "wrong"}).status, 403)
+        self.assertIn("--dashboard-url", self.swarmctl("dashboard", "enable", "--port", "8444").stderr)
+        self.assertNotIn("--dashboard-url", self.swarmctl("dashboard", "enable", "--port", "8443").stderr)
 
     def test_a_person_has_the_rights_of_their_groups_and_their_name_in_the_audit_log(self) -> None:
         ada = self.log_in("ada", ADA)
