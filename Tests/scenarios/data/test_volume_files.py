@@ -159,6 +159,8 @@ class VolumeFiles(FilesCase):
         self.in_uploads("rm 2027/inner/logo.png; echo today >2027/new")
         latest = ("--backup", "latest")
         self.assertEqual(self.names(*latest, "shop_uploads:/2027/inner", user="ann"), ["logo.png"])
+        self.fails_with("an older backup", self.volume, "files", *latest, "shop_uploads:/2027/new")
+        self.fails_with("VOLUME:/PATH", self.volume, "files", "shop_uploads/2027")
         self.volume("cp", *latest, "shop_uploads:/2027/inner/logo.png", ".")
         self.assertEqual((self.folder / "logo.png").read_text(), "logo")
         printed = self.volume("cp", *latest, "shop_uploads:/2027", "shop_uploads:/", user="ann").text

@@ -5,6 +5,8 @@ package import SwarmClient
 
 /// A path in a volume or a bound folder, as the commands take it: `[NODE/]VOLUME:PATH` or `[NODE/]/FOLDER:/PATH`.
 package struct VolumePath: Hashable, Sendable {
+    private static let spelling: String = "Write a path as VOLUME:/PATH, or as /FOLDER:/PATH with the node's folder"
+
     package var node: String?
     /// A volume's name, or a bound folder's path.
     package var name: String
@@ -38,7 +40,8 @@ package struct VolumePath: Hashable, Sendable {
         guard let store = stores.last(where: { names.starts(with: $0.Root.pathNames) }) ?? stores.first else {
             let kind: String = name.hasPrefix("/") ? "bound folder" : "volume"
             throw CommandFailure(
-                "there is no \(kind) \(name) that you may open: \(Remedy.listClusterVolumes) lists the volumes")
+                "there is no \(kind) \(name) that you may open: \(Remedy.listClusterVolumes) lists the volumes. "
+                    + Self.spelling)
         }
         if let refusal = store.ReadRefusal { throw CommandFailure(refusal) }
         return store
@@ -71,7 +74,14 @@ package struct VolumePath: Hashable, Sendable {
 
     /// Throws if several nodes have the name.
     private func stores(_ engine: EngineClient) async throws -> [Docker.FileStore] {
-        let stores: [Docker.FileStore] = try await engine.fileStores(named: name, on: node)
+        let stores: [Docker.FileStore]
+        do {
+            stores = try await engine.fileStores(named: name, on: node)
+        } catch var failure as CommandFailure where failure.httpStatus == 404 && node != nil {
+            // A forgotten colon turns the volume's name into a node's.
+            failure.message += ". " + Self.spelling
+            throw failure
+        }
         guard Set(stores.map(\.NodeID)).count > 1 else { return stores }
         let choices: String = Set(stores.map { "\($0.Node)/\(name)" }).sorted().joined(separator: ", ")
         throw CommandFailure("several nodes have \(name): write one of \(choices)")

@@ -40,7 +40,10 @@ struct VolumeCopyCommand: ClusterCommand {
         case (let from?, nil): try await download(from, engine)
         case (nil, let to?) where !isFromBackup: try await upload(to: to, engine)
         case (let from?, let to?) where isFromBackup: try await restore(from, to: to, engine)
-        case (_?, _?): throw CommandFailure("cannot copy between two volumes: copy to this machine first")
+        case (_?, _?):
+            throw CommandFailure(
+                "cannot copy between two volumes: copy to this machine first. Write ./ before a local name with a colon"
+            )
         case (nil, _?): throw CommandFailure("with --backup, the source must be VOLUME:PATH")
         case (nil, nil): throw CommandFailure("source or destination must be VOLUME:PATH")
         }

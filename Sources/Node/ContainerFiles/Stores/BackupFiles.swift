@@ -33,7 +33,7 @@ public struct BackupFiles: Sendable {
         let listing = Locked(ResticListing(of: inSnapshot, try FolderPage(after: after, limit: limit), limit: limit))
         try await ls { piece in try listing.value.withLock { try $0.add(piece) } }
         guard var list = listing.value.withLock({ $0.finish() }) else {
-            throw Failure(.notFound, "this backup has no \(title)")
+            throw Failure(.notFound, "this backup has no \(title), but an older backup may have it")
         }
         list.Entry.Name = path.topName(in: store)
         return list
