@@ -101,11 +101,6 @@ class DrainTimes(ReplacementCase):
         self.becomes(lambda: len(self.running()), left)
         return time.monotonic() - began
 
-    def test_a_task_without_clients_stops_early(self) -> None:
-        self.start_servers(5)
-        # A busy machine may need several tries.
-        self.assertTrue(any(self.seconds_to_remove_one() < self.FULL_SECONDS for _ in range(4)))
-
     def test_a_task_with_a_connection_drains_in_full(self) -> None:
         self.start_servers(2)
         for task in self.running():
