@@ -191,7 +191,9 @@ class WeekInTheBrowser(FileCase):
             renamed = {"services": {"web": self.site(volumes=[f"{volume}:/uploads"])}, "volumes": {volume: {}}}
             self.deploy(renamed, "--detach")
             self.browse(story)
-            self.becomes(lambda: [task["ID"] == former["ID"] for task in self.tasks(f"{self.name}_web")], [False])
+            self.becomes(
+                lambda former=former: [task["ID"] == former["ID"] for task in self.tasks(f"{self.name}_web")], [False]
+            )
             self.assertEqual(self.shell("ls /uploads"), files)
 
     def test_the_task_of_a_lost_node_continues_with_a_backup(self) -> None:

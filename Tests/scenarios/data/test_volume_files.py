@@ -65,7 +65,8 @@ class VolumeFiles(FilesCase):
         part = {"type": "volume", "source": "part", "target": "/part", "volume": {"subpath": "own"}}
         conf = part | {"target": "/app.conf", "volume": {"subpath": "app.conf"}}
         self.swarmctl("volume", "create", "shop_part", node="n2")
-        self.script("n2", f"cd {data_of('shop_part')}; mkdir own; echo theirs | tee app.conf >other; ln -s ../other own/up")
+        fill = "mkdir own; echo theirs | tee app.conf >other; ln -s ../other own/up"
+        self.script("n2", f"cd {data_of('shop_part')}; {fill}")
         file = {
             "services": {
                 "web": service("uploads:/uploads", "read:/read:ro", part, conf),
