@@ -26,9 +26,11 @@ class Waits(LabCase):
             "image": "box:1", "init": True, "command": command, "environment": {"VERSION": str(version)},
             "deploy": {"replicas": replicas, "update_config": {"monitor": "2s"}}}}}
 
-    def shortest_stop(self, command: str, rounds: int) -> float:
+    def shortest_stop(self, command: str, rounds: int, **settings: str) -> float:
         """One replica always stays, because the last one serves until it exits."""
-        self.deploy(self.stack(command, rounds + 1))
+        stack = self.stack(command, rounds + 1)
+        stack["services"]["app"]["deploy"] |= settings
+        self.deploy(stack)
         return min(
             seconds_of(self.swarmctl, "service", "scale", f"{self.name}_app={count}") for count in range(rounds, 0, -1))
 
@@ -74,8 +76,8 @@ class Waits(LabCase):
     def test_a_task_that_listens_nowhere_is_not_drained(self) -> None:
         self.assertLess(self.shortest_stop("sleep 1000", ROUNDS), DRAIN_SECONDS)
 
-    def test_a_tcp_server_is_drained(self) -> None:
-        self.assertGreater(self.shortest_stop("httpd -f -h /bin", 1), DRAIN_SECONDS)
+    def test_a_tcp_server_whose_address_clients_may_have_cached_is_drained(self) -> None:
+        self.assertGreater(self.shortest_stop("httpd -f -h /bin", 1, endpoint_mode="dnsrr"), DRAIN_SECONDS)
 
     def test_a_udp_server_is_drained(self) -> None:
         server = "sh -c '(echo start 10.46.0.2; echo end 10.46.0.3; echo lease_file /l) >/c; exec udhcpd -f /c'"
