@@ -1,4 +1,5 @@
 """Commands return once their result is known. The shortest of several rounds counts, since load only adds time."""
+import re
 import time
 from collections.abc import Callable
 from datetime import datetime
@@ -36,7 +37,9 @@ class Waits(LabCase):
 
     def test_an_unchanged_deployment_does_not_settle_again(self) -> None:
         self.deploy(stack := self.stack("httpd -f -h /bin"))
-        self.assertTrue(any(seconds_of(self.deploy, stack) < SETTLE_SECONDS for _ in range(ROUNDS)))
+        # The printed time includes the wait, but not the program's start, which a busy machine stretches.
+        printed = (re.findall(r"running after ([\d.]+) s", self.deploy(stack).text)[0] for _ in range(ROUNDS))
+        self.assertTrue(any(float(seconds) < SETTLE_SECONDS for seconds in printed))
 
     def test_an_update_returns_when_the_managers_have_completed_it(self) -> None:
         def delay(action: Callable[..., object], *words: object) -> float:
