@@ -419,7 +419,8 @@ let drivers: [Target] = [
     // The loops over bytes of swarmctl's modules, which are not optimized themselves.
     module("ByteStreams", ["Primitives", "CZlib", nioCore]),
     module(
-        "Compose", ["Primitives", "ClusterModel", "SettingParsers", "DockerSchema", "YAMLTree", crypto], for: .none),
+        "Compose", ["Primitives", "ClusterModel", "SettingParsers", "DockerSchema", "YAMLTree", crypto], for: .none,
+        startsFast: true),
     tests("Compose", ["Primitives", "ClusterModel", "SettingParsers", "YAMLTree"]),
     module("Age", [crypto], for: .none),
     module("SSHKeys", [crypto], for: .none),
@@ -613,14 +614,14 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "NodeExchange", "SettingParsers", "Access", "Deploying", "LinuxSystem",
             "Archives", "Dockerfile", "ByteStreams", "SOPS", "Compose", "DockerSchema", "AccessSchema", "SourceSchema",
             "SwarmClient", asyncHTTPClient, nioCore, nioHTTP1, crypto,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     module(
         "Operations",
         [
             "Primitives", "LinuxSystem", "Age", "ClusterModel", "Access", "Deploying", "DockerSchema", "AccessSchema",
             "SourceSchema", "Dockerfile", "ByteStreams", "Compose", "SOPS", "SwarmClient", "StackClient",
             asyncHTTPClient, nioCore, nioHTTP1,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     module(
         "GitDeploying",
         [
@@ -632,14 +633,14 @@ let shells: [Target] = [
         [
             "Primitives", "LinuxSystem", "ClusterModel", "Deploying", "DockerSchema", "AccessSchema", "Dockerfile",
             "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", argumentParser, nioCore, nioHTTP1,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     module(
         "ContainerCommands",
         [
             "Primitives", "LinuxSystem", "ClusterModel", "DockerSchema", "Archives", "Dockerfile", "ImageContents",
             "ByteStreams", "Compose", "SwarmClient", "StackClient", "Operations", "CommandSupport", argumentParser,
             asyncHTTPClient, nioCore, nioHTTP1, nioPosix,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     module(
         "SwarmCommands",
         [
@@ -647,7 +648,7 @@ let shells: [Target] = [
             "DockerSchema", "AccessSchema", "SourceSchema", "ByteStreams", "Compose", "SOPS", "HostCheck",
             "SwarmClient", "LocalLab", "MachineSetup", "StackClient", "Operations", "GitDeploying", "CommandSupport",
             "ContainerCommands", "DeviceInterface", argumentParser, asyncHTTPClient, crypto, nioCore, nioHTTP1, nioSSL,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     module("CToml"),
     module(
         "Applications",
@@ -692,7 +693,7 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "SwarmClient", "StackClient", "CommandSupport", "SwarmCommands",
             "AppCommands", "DashboardCommands", "DockerMigration", argumentParser,
-        ], for: .none),
+        ], for: .none, startsFast: true),
     program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exports: "no-exports.map"),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
