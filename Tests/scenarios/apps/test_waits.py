@@ -55,10 +55,15 @@ class Waits(LabCase):
         self.assertTrue(any(0 < delay(self.swarmctl, *forced) < SETTLE_SECONDS for _ in range(ROUNDS)))
 
     def test_the_former_version_answers_no_request_after_a_start_first_update(self) -> None:
-        """The last old task is withdrawn as the update completes, and the nodes need a moment to learn of that."""
+        """The last old task is withdrawn as the update completes, and the nodes need a moment to learn of that.
+
+        It ignores its stop signal here, because the command need not wait for a task that has exited.
+        """
         for version in range(2):
-            stack = self.stack(f"sh -c 'mkdir /v; echo {version} >/v/index.html; exec httpd -f -h /v'")
+            server = f'trap "" TERM; mkdir /v; echo {version} >/v/index.html; exec httpd -f -h /v'
+            stack = self.stack(f"sh -c '{server}'")
             app = stack["services"]["app"]
+            app["stop_grace_period"] = "3s"
             app["ports"], app["deploy"]["update_config"]["order"] = [f"{self.port}:80"], "start-first"
             self.deploy(stack)
         returned = time.time()
