@@ -11,13 +11,13 @@ struct MountedEntries {
     private var pinned: Set<FileIdentity> = []
 
     /// - Parameter sources: the node's paths that running containers mount.
-    init(_ sources: [String], below root: StoreRoot, in view: TreeView) {
+    init(_ sources: [String], below root: StoreRoot, in view: TreeView) throws(Errno) {
         let top: [Substring] = root.folder.pathNames + root.subpath.map { $0[...] }
         for source in Set(sources) where source.pathNames.starts(with: top) {
             let names: [Substring] = Array(source.pathNames.dropFirst(top.count))
             for index in names.indices {
                 let path: String = names[...index].joined(separator: "/")
-                guard let identity = try? FileIdentity(try view.root.openPath(path)) else { break }
+                guard let identity = try Self.identity(of: path, in: view) else { break }
                 pinned.insert(identity)
                 if index == names.count - 1 { mounted.insert(identity) }
             }
@@ -35,6 +35,16 @@ struct MountedEntries {
         guard let status = try place.status(), pinned.contains(Self.identity(status)) else { return }
         let subject: String = mounted.contains(Self.identity(status)) ? title : "a part of \(title)"
         throw Failure(.conflict, "a running container mounts \(subject) on its own: stop its stack first")
+    }
+
+    /// Nil if the path is missing. After any other error, the entry may exist and be mounted.
+    private static func identity(of path: String, in view: TreeView) throws(Errno) -> FileIdentity? {
+        do throws(Errno) {
+            return try FileIdentity(try view.root.openPath(path))
+        } catch {
+            if error == .noSuchFile || error == .notDirectory { return nil }
+            throw error
+        }
     }
 
     private static func identity(_ status: stat) -> FileIdentity {

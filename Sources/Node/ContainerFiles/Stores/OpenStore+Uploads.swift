@@ -25,7 +25,7 @@ extension OpenStore {
             do {
                 _ = try stagingPlace(for: path, options)
                 guard options.replacement == .aside else { return }
-                let mounted = MountedEntries(sources, below: root, in: view)
+                let mounted = try MountedEntries(sources, below: root, in: view)
                 let existing: StorePlace = try place(of: path)
                 if try !mounted.hasFile(existing.status()) {
                     try mounted.checkMovable(existing, title: root.title(path))
@@ -52,9 +52,9 @@ extension OpenStore {
                     try await commit {
                         let sources: [String] = try await mountSources()
                         return try await OwnThread.run("copying") {
-                            let mounted = MountedEntries(sources, below: root, in: view)
-                            return try explaining("write", path) {
-                                try install(file, from: staging, at: path, options, mounted)
+                            try explaining("write", path) {
+                                let mounted = try MountedEntries(sources, below: root, in: view)
+                                return try install(file, from: staging, at: path, options, mounted)
                             }
                         }
                     })

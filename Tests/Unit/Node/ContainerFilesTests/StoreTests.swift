@@ -189,6 +189,13 @@ struct StoreTests {
         #expect(await code { try await volume.store.remove(["sub", "conf"]) } == .conflict)
     }
 
+    @Test func onlyAMissingPathCountsAsNotMounted() async throws {
+        let missing = try await Volume("touch file", mounted: ["gone", "file/below"])
+        try await missing.store.rename(["sub"], to: ["other"])
+        let unreadable = try await Volume("ln -s loop loop", mounted: ["loop/conf"])
+        #expect(await code { try await unreadable.store.rename(["sub"], to: ["other"]) } == .invalidArgument)
+    }
+
     @Test func anUploadRemovesTheRemainsOfACrashedOne() async throws {
         let volume = try await Volume("mkdir -p sub/.swarm-upload-1-2/top && touch sub/.swarm-upload-1-3")
         try await volume.write([1], to: "sub", "a")
