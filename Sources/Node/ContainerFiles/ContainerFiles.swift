@@ -19,6 +19,8 @@ public final class ContainerFiles: Sendable {
     private let uploads = Mutex(0)
     /// The containers whose binds are being read.
     private let inspected = Mutex<Set<String>>([])
+    /// The folders from which this process has removed the remains of crashed uploads.
+    let swept = Mutex<Set<FileIdentity>>([])
     private let turns = UploadLimiter(ContainerFileLimits.foldersAtOnce)
 
     public init() throws {

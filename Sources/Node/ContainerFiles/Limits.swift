@@ -31,6 +31,8 @@ enum ContainerFileLimits {
     static let folderTimesBytes = 64 << 20
     /// An uploaded file's writeback is started after this many bytes.
     static let writebackBytes: Int = 32 << 20
+    /// Folders that are remembered as free of the remains of crashed uploads.
+    static let sweptFolders: Int = 10_000
     /// Devices, pipes and sockets directly in a folder that are left out of its archive from a backup.
     static let omittedEntries: Int = 10_000
     /// Pieces of restic's output that wait for a slow client.

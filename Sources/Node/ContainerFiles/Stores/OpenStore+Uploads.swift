@@ -5,6 +5,7 @@ import ImageStore
 import LinuxSystem
 public import NIOCore
 import Primitives
+import Synchronization
 
 /// An upload arrives under a temporary name, and gets its own only when it is complete and on the disk.
 extension OpenStore {
@@ -124,16 +125,24 @@ extension OpenStore {
             folder: folder, name: nullTerminated((Self.ownPrefix + "\(UInt64.random(in: 0 ... .max))").utf8))
     }
 
-    /// Removes what crashed uploads have left next to this one.
-    private static func removeRemains(beside staging: StorePlace) throws(Errno) {
+    /// Removes what crashed uploads have left next to this one. Only an earlier process leaves such remains, so a
+    /// folder is read once, however many uploads follow.
+    private func removeRemains(beside staging: StorePlace) throws(Errno) {
+        let folder = try FileIdentity(staging.folder.descriptor)
+        if files.swept.withLock({ $0.contains(folder) }) { return }
         var names: [[UInt8]] = []
         try staging.folder.descriptor.forEachEntry { name, _ in
-            if name.starts(with: stagingPrefix.utf8), !name.starts(with: ownPrefix.utf8) { names.append(name) }
+            guard name.starts(with: Self.stagingPrefix.utf8), !name.starts(with: Self.ownPrefix.utf8) else { return }
+            names.append(name)
         }
         for name in names {
             // On a share, it may be another node's upload, which then fails instead of losing some of its files.
             let remains = StorePlace(folder: staging.folder, name: nullTerminated(name))
             if (try? remains.move(to: staging)) != nil { try staging.remove() }
+        }
+        files.swept.withLock { swept in
+            if swept.count >= ContainerFileLimits.sweptFolders { swept = [] }
+            swept.insert(folder)
         }
     }
 
@@ -148,7 +157,7 @@ extension OpenStore {
         async let file: SharedDescriptor? = OwnThread.run("copying") {
             defer { handover.close() }
             return try explaining("write", path) { () throws -> SharedDescriptor? in
-                try Self.removeRemains(beside: staging)
+                try removeRemains(beside: staging)
                 guard options.isArchive else { return try Self.receiveFile(handover, at: staging, options) }
                 try Self.unpack(handover, at: staging, options)
                 return nil

@@ -200,6 +200,10 @@ struct StoreTests {
         let volume = try await Volume("mkdir -p sub/.swarm-upload-1-2/top && touch sub/.swarm-upload-1-3")
         try await volume.write([1], to: "sub", "a")
         #expect(try volume.run("ls -A sub") == "a\n")
+        // The next upload does not read the folder again.
+        try volume.run("touch sub/.swarm-upload-1-4")
+        try await volume.write([2], to: "sub", "a")
+        #expect(try volume.run("ls -A sub").contains(".swarm-upload-1-4"))
     }
 
     @Test func aBackupsArchiveBeginsAtTheFolderAndKeepsTheBytesOfNames() async throws {
