@@ -64,7 +64,11 @@ class Upkeep(UpkeepCase):
         self.fails_with("in use", self.swarmctl, "volume", "rm", volume)
         self.swarmctl("stack", "rm", self.name)
         self.assertIn(self.name, self.swarmctl("stack", "ls", "--removed", "--quiet").text.split())
-        self.fails_with(f"`swarmctl volume rm {volume}`", self.swarmctl, "volume", "rm", f"{self.name}_data")
+        for removal in (("volume", "rm"), ("volume", "rm", "--force")):
+            result = self.swarmctl(*removal, f"{self.name}_data", must_succeed=False)
+            self.assertEqual((result.status, result.stdout), (1, ""))
+            self.assertIn(f"`swarmctl volume rm {volume}`", result.stderr)
+        self.swarmctl("volume", "rm", "--force", "nowhere")
         self.swarmctl("volume", "rm", volume)
         self.assertNotIn(f"{self.name}_data", self.swarmctl("volume", "ls", node="n2").text)
         self.swarmctl("stack", "files", "--rm", self.name)

@@ -45,25 +45,36 @@ struct VolumeRemove: EngineCommand {
     private func remove(_ volume: String, _ engine: EngineClient) async throws {
         let parts: [String] = volume.split(separator: "/").map(String.init)
         if parts.count == 2 { return try await engine.removeVolume(parts[1], onNode: parts[0], force: force) }
-        // With --force, the daemon is silent about a missing volume.
-        if force, (try? await engine.send("GET", ["volumes", volume])) == nil,
-            let advice = Self.advice(on: await ClusterVolumeListing.onOtherNodes(engine, named: volume))
+        guard let missing = try await removeHere(volume, engine) else { return }
+        let others: [Docker.ClusterVolume] = await ClusterVolumeListing.onOtherNodes(engine, named: volume)
+        guard let advice = Self.advice(on: others) else {
+            if force { return }
+            throw missing
+        }
+        if others.count == 1, LocalTerminal.isInput, Console.isErrorTerminal,
+            try Console.confirms("Volume \(volume) is on node \(others[0].Node). Delete its data there? [y/N] ")
         {
-            Console.warning(advice)
+            return try await engine.removeVolume(volume, onNode: others[0].NodeID, force: force)
         }
-        do {
-            try await engine.send("DELETE", ["volumes", volume], force ? [("force", "true")] : [])
-        } catch var failure as CommandFailure where failure.httpStatus == 404 {
-            let others: [Docker.ClusterVolume] = await ClusterVolumeListing.onOtherNodes(engine, named: volume)
-            guard let advice = Self.advice(on: others) else { throw failure }
-            if others.count == 1, LocalTerminal.isInput, Console.isErrorTerminal,
-                try Console.confirms("Volume \(volume) is on node \(others[0].Node). Delete its data there? [y/N] ")
-            {
-                return try await engine.removeVolume(volume, onNode: others[0].NodeID)
+        var failure: CommandFailure = missing
+        failure.message = advice
+        throw failure
+    }
+
+    /// - Returns: the daemon's error if this node has no such volume.
+    private func removeHere(_ volume: String, _ engine: EngineClient) async throws -> CommandFailure? {
+        func missing(_ method: String, _ query: [(String, String)] = []) async throws -> CommandFailure? {
+            do {
+                try await engine.send(method, ["volumes", volume], query)
+                return nil
+            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                return failure
             }
-            failure.message = advice
-            throw failure
         }
+        guard force else { return try await missing("DELETE") }
+        // With --force, the daemon is silent about a missing volume. It also removes a damaged one, whose GET fails.
+        let absence: CommandFailure? = try? await missing("GET")
+        return try await missing("DELETE", [("force", "true")]) ?? absence
     }
 
     private static func advice(on others: [Docker.ClusterVolume]) -> String? {
