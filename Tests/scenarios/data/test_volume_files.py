@@ -91,6 +91,13 @@ class VolumeFiles(FilesCase):
         self.volume("cp", "shop_uploads:/2027", "back")
         self.execute("diff", "-r", "2027", "back")
 
+        self.volume("cp", "dump.sql", "shop_uploads:/new/inner/")
+        self.assertEqual(self.in_uploads("stat -c %u:%g new new/inner/dump.sql; rm -r new").split(), ["70:71"] * 2)
+        self.fails_with("is a file", self.volume, "cp", "dump.sql", "shop_uploads:/dump.sql/")
+        self.fails_with("a file's name", self.volume, "cp", "-", "shop_uploads:/new/", input="rows")
+        self.volume("cp", self.folder / "dump.sql", "shop_part:/own/new/", user="ann")
+        self.script("n2", f"rm -r {data_of('shop_part')}/own/new")
+
     def test_no_path_leads_out(self) -> None:
         outside = self.write("outside/key", "secret").parent
         self.in_uploads(f"ln -s {outside} absolute; ln -s ../../shop_part/_data relative; mknod null c 1 3")

@@ -133,6 +133,16 @@ package struct StoredFiles: Sendable {
         try await engine.send("POST", try nodeRoute("folder"), query(path))
     }
 
+    /// Also creates the missing folders above. It tries the deepest first, because the caller may have only a subpath.
+    package func makeFolders(_ path: String) async throws {
+        do {
+            try await makeFolder(path)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 && path.pathNames.count > 1 {
+            try await makeFolders("/" + path.pathNames.dropLast().joined(separator: "/"))
+            try await makeFolder(path)
+        }
+    }
+
     // MARK: Requests
 
     /// A forwarding manager delivers a refusal only after the whole body, so each upload is tried without one first.

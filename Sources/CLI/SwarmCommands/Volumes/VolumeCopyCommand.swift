@@ -100,7 +100,7 @@ struct VolumeCopyCommand: ClusterCommand {
         Console.line("The replaced one is kept as \(to.name):\((target + "/../" + kept).plainPath)")
     }
 
-    /// The copy's own path, by the rules of `cp`.
+    /// The copy's own path, by the rules of `cp`. For a file, a missing destination with a final slash is created.
     private func target(
         of source: String, isFolder: Bool, _ to: VolumePath, _ engine: EngineClient
     ) async throws -> (files: StoredFiles, path: String) {
@@ -111,8 +111,16 @@ struct VolumeCopyCommand: ClusterCommand {
         } catch let failure as CommandFailure where failure.httpStatus == 404 && !path.pathNames.isEmpty {
             // The copy gets this name.
         }
-        guard source != "-" || existing != .folder else {
-            throw CommandFailure("\(to.name):\(path) is a folder: give standard input a file's name in it")
+        let meansFolder: Bool = !isFolder && path.hasSuffix("/")
+        guard !meansFolder || existing != .file else {
+            throw CommandFailure("\(to.name):\(path.plainPath) is a file: to replace it, omit the final slash")
+        }
+        guard source != "-" || existing != .folder && !meansFolder else {
+            throw CommandFailure("\(to.name):\(path) means a folder: give standard input a file's name")
+        }
+        if meansFolder, existing == .nothing {
+            try await files.makeFolders(path)
+            existing = .folder
         }
         let plan = try CopyPlan(source: source, isFolder: isFolder, destination: path, existing: existing)
         // A source such as `..` has no name of its own.
