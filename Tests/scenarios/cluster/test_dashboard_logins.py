@@ -56,6 +56,8 @@ class DashboardBehindAProxy(NotifyCase):
 
     def test_only_the_trusted_proxy_is_answered_and_believed(self) -> None:
         ada = self.visitor("ada")
+        for command in (("http", "set"), ("dashboard", "enable", f"--host-name={NAME}")):
+            self.fails_with('--trusted-proxy: "a.test" is not', self.swarmctl, *command, "--trusted-proxy=a.test")
         self.enable("192.0.2.0/24")
         self.assertIn(f"--trusted-proxy {self.host_address}", ada.ask("/").body)
         link = self.enable(self.host_address)

@@ -62,7 +62,7 @@ extension ServedDashboard {
         }
         if let text = request.ListenAddress {
             guard let address = IPAddress(text) else {
-                throw Failure(.invalidArgument, "ListenAddress: \(text.debugDescription) is not an IP address")
+                throw Failure(.invalidArgument, "--listen: \(text.debugDescription) is not an IP address")
             }
             listenAddress = address.description == "::" ? "" : address.description
         }
