@@ -371,7 +371,7 @@ bench-runtimes: test-deps bench-deps build runtime-bench ## Measure the runtime 
 bench-push: test-deps build ## Measure from `git push` to the new version's first answer, compared with a build and a deployment by hand.
 	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) push_speed
 
-bench-http: proxy-deps build ## Measure the front door's requests, beside HAProxy, nginx, Traefik and Caddy, and distant uploads.
+bench-http: proxy-deps build ## Measure the reverse proxy's requests, beside HAProxy, nginx, Traefik and Caddy, and distant uploads.
 	@Tests/benchmarks/door.py $(RELEASE)
 
 bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check its copy; with FILE_SYSTEM=xfs, btrfs or ext4, measure freezes.

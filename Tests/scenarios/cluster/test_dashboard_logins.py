@@ -65,6 +65,7 @@ class DashboardBehindAProxy(NotifyCase):
         self.assertEqual((ada.use_link(link), ada.name()), (200, "admin"))
         ada.ask("/objects/configs", {"name": "note", "content": "a"}, "-H", "X-Forwarded-For: 192.0.2.41")
         self.assertRegex(self.swarmctl("audit").text, r"127\.0\.0\.1 \(dashboard\) +config create")
+        self.assertRegex(self.swarmctl("audit").text, r"cluster update +reverse proxy")
         direct = self.on("n1", "curl", "-s", "--noproxy", "*", f"http://127.0.0.1:{INNER_PORT}/")
         self.assertIn("answers only its reverse proxy", direct.text)
         ada.url = f"https://other.test:{PORT}"
