@@ -28,6 +28,7 @@ extension EngineClient {
         ]
         let response = try await answer("GET", ["swarm", "logs"], query, within: CommandLimits.nodeAnswerSeconds)
         var (frames, splitter) = (LogDemultiplexer(isRaw: false), LogLineSplitter())
+        let named: Set<String> = Self.subjects(of: error)
         var logs: [String: [String]] = [:]
         for try await piece in response.body {
             for frame in splitter.add(frames.add(piece.readableBytesView)) {
@@ -35,7 +36,7 @@ extension EngineClient {
                     continue
                 }
                 let service = String((names[line.task] ?? line.keptName).prefix { $0 != "." })
-                guard !service.isEmpty, error.contains(service + ".") || error.contains(service + ":") else { continue }
+                guard named.contains(service) else { continue }
                 let text = String(decoding: line.text.dropLast(), as: UTF8.self)
                 logs[service, default: []].append("  " + TerminalText.withoutColors(text))
             }
@@ -48,5 +49,17 @@ extension EngineClient {
             lines += logs[service, default: []].suffix(CommandLimits.failureLines)
         }
         return lines
+    }
+
+    /// The whole words before a dot or a colon: `shop_db` of `shop_db.1` and `shop_db: …`. A deployment's record has
+    /// its failed services only in this text.
+    static func subjects(of error: String) -> Set<String> {
+        let words: [Substring] = error.split { !$0.isLetter && !$0.isNumber && !"_-.:".contains($0) }
+        var subjects: Set<String> = []
+        for word in words {
+            guard let end = word.firstIndex(where: { $0 == "." || $0 == ":" }), end > word.startIndex else { continue }
+            subjects.insert(String(word[..<end]))
+        }
+        return subjects
     }
 }

@@ -16,6 +16,11 @@ import Testing
         #expect([TaskProblem]().grouped.isEmpty)
     }
 
+    @Test func aFailureNamesOnlyWholeServices() {
+        let error: String = "app_webapp_db: exited; not complete yet: app_db; app_a.1, app_b-c.2: full"
+        #expect(EngineClient.subjects(of: error) == ["app_webapp_db", "yet", "app_a", "app_b-c"])
+    }
+
     private func service(_ mode: String = #"{"Replicated":{"Replicas":2}}"#, update: String? = nil) throws
         -> Docker.Service
     {
