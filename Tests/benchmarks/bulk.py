@@ -3,7 +3,6 @@
 import os
 import random
 import resource
-import shutil
 import subprocess
 import tempfile
 import time
@@ -81,7 +80,9 @@ def measure_logs(lab):
 
 def measure_files(lab):
     """Backs up and copies a volume of FILES small files that a container uses. Needs RESTIC_PASSWORD."""
-    lab.on(MANAGER, "run", "--detach", "--init", "--name=small", "--volume=small:/data", "box:1", "sleep", "1000000")
+    # The files are copied into a second volume, because ext4 without a journal creates files slowly after removals.
+    mounts = ("--volume=small:/data", "--volume=again:/again")
+    lab.on(MANAGER, "run", "--detach", "--init", "--name=small", *mounts, "box:1", "sleep", "1000000")
     data, chance = Path(lab.data(MANAGER, "small")), random.Random(1)
     for number in range(FILES):
         folder = data / "files" / str(number // 100)
@@ -102,9 +103,8 @@ def measure_files(lab):
     figures = report({
         "tar -c | tar -x": timed("sh", "-c", 'tar -C "$0" -c files | tar -C "$1" -x', data, work / "tar"),
         "cp from the container": timed("swarmctl", "cp", "small:/data/files", work / "copy"),
-        "cp into the container": timed("swarmctl", "cp", work / "copy", "small:/data/again"),
+        "cp into the container": timed("swarmctl", "cp", work / "copy", "small:/again/files"),
     })
-    shutil.rmtree(data / "again")
     return figures | report({
         "restic backup": timed(*restic, "backup", data),
         "volume backup": timed("swarmctl", "volume", "backup", f"--to={work}/backups", "small"),

@@ -4,6 +4,7 @@
 A lab of one manager and two workers, on a disk (FOLDER, /var/tmp), has a volume of GIGABYTES (2). `swarmctl volume move`
 is compared with `rsync -aHAXS` to an rsync daemon on the other node, and `swarmctl volume backup` with `restic backup`,
 unless BACKUPS is 0. So is the backup of FILES (100,000) small files, and their `swarmctl cp` with tar.
+GIGABYTES=0 measures only the small files.
 KILLS (0) further moves go back and forth. In each, swarmd of the source, the target or the manager is killed at a moment
 that SEED (1) determines, and started again. Exits with 1 if:
 
@@ -337,12 +338,23 @@ def move_with_kills(task, source, reference, lengths, diary):
     return outcomes
 
 
+def measure_only_files(programs):
+    with lab_on_disk(programs, workers=0, needed_bytes=3e9) as lab:
+        lab.import_image()
+        figures = {"small_files": measure_files(lab)}
+    print(json.dumps(figures))
+    return figures
+
+
 def main(programs):
-    require("rsync", "restic")
+    require("restic")
     # For both repositories. The user's own settings of restic must not apply.
     for name in [name for name in os.environ if name.startswith("RESTIC_")]:
         del os.environ[name]
     os.environ["RESTIC_PASSWORD"] = secrets.token_hex(16)
+    if not GIGABYTES:
+        return measure_only_files(programs)
+    require("rsync")
     with lab_on_disk(programs, workers=2, needed_bytes=(COPIES_ON_DISK * GIGABYTES + 3) * 1e9) as lab:
         diary, source, reference = Diary(), "n2", f"{lab.work}/reference"
         lab.import_image(add_writer)
