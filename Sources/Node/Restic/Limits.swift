@@ -44,6 +44,8 @@ enum ResticLimits {
     static let shortIDCharacters = 8
     /// How often a run is checked for cancellation and progress.
     static let pollMilliseconds: Int32 = 100
+    /// The same once restic has closed its output, which the kernel does just before the exit.
+    static let exitPollMilliseconds: Int32 = 2
     static let progressInterval = Duration.seconds(1)
     /// Less I/O than this is no progress: retries and lock refreshes cause some.
     static let progressBytes: UInt64 = 64 << 10

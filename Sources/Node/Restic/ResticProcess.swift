@@ -133,8 +133,10 @@ struct ResticProcess: Sendable {
         var status: Int32?
         var sinkError: (any Error)?
         while true {
+            let isClosed = polled.allSatisfy { $0.fd < 0 }
+            let timeout = isClosed ? ResticLimits.exitPollMilliseconds : ResticLimits.pollMilliseconds
             // After the exit, only buffered output is read: ssh may still hold the pipes.
-            let ready = poll(&polled, nfds_t(polled.count), status == nil ? ResticLimits.pollMilliseconds : 0)
+            let ready = poll(&polled, nfds_t(polled.count), status == nil ? timeout : 0)
             for index in polled.indices where ready > 0 && polled[index].revents != 0 {
                 let bytes = (try? pipes[index].descriptor.read(upTo: ResticLimits.readBytes)) ?? []
                 if bytes.isEmpty {
