@@ -136,6 +136,11 @@ public struct Restic: Sendable {
         }
     }
 
+    /// Whether a running container cannot lead a pass over this directory to other files of the node.
+    public static func isConfined(to folder: String) -> Bool {
+        (try? ResticProcess.mountWithoutLinks(of: folder)) != nil
+    }
+
     /// - Returns: the new snapshot's id, which version 0.14 abbreviates.
     public func backUp(
         _ pass: Pass, progress: @escaping @Sendable (ResticProgress) -> Void = { _ in }

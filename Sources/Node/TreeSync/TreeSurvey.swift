@@ -14,6 +14,11 @@ public struct TreeSurvey: Hashable, Sendable {
     public private(set) var lastChange = Timestamp.zero
     /// The allocated bytes of the entries that have changed after `busySince`.
     public private(set) var busyBytes: UInt64 = 0
+    /// Whether every write after a syncfs alters ``digest``. Not so with mount points, or on file systems that may hide
+    /// writes through mappings.
+    public private(set) var showsWrites = true
+    /// The sum of all ctimes and lengths. Unlike ``lastChange``, it also shows changes after the clock was set back.
+    public private(set) var digest: Int64 = 0
     private let busySince: Timestamp
 
     /// Blocks. The trees may change meanwhile.
@@ -22,7 +27,9 @@ public struct TreeSurvey: Hashable, Sendable {
         var budget = TreeBudget()
         for root in roots {
             var linked: Set<FileIdentity> = []
-            try add(directory: OpenEntry.root(root), &linked, &budget)
+            let directory = try OpenEntry.root(root)
+            if !ChangeDetection(root: directory, isFrozen: false).isCoveredBySyncfs { showsWrites = false }
+            try add(directory: directory, &linked, &budget)
         }
     }
 
@@ -31,21 +38,35 @@ public struct TreeSurvey: Hashable, Sendable {
     ) throws(Failure) {
         add(directory.status)
         for name in try directory.names(within: &budget) {
-            guard let entry = try directory.child(name), entry.kind != .other else { continue }
+            // Most entries are files of the same disk, for which one system call does the work of three.
+            if let status = directory.status(of: name), EntryKind(mode: status.st_mode) == .file,
+                status.st_dev == directory.status.st_dev
+            {
+                add(leaf: status, &linked)
+                continue
+            }
+            guard let entry = try directory.child(name) else { continue }
+            if entry.isMountPoint { showsWrites = false }
             if entry.kind == .directory {
                 try add(directory: entry, &linked, &budget)
-            } else if entry.status.st_nlink <= 1 || linked.insert(entry.status.identity).inserted {
-                files += 1
-                if entry.kind == .file { fileBytes &+= UInt64(clamping: entry.status.st_size) }
-                add(entry.status)
+            } else if entry.kind != .other {
+                add(leaf: entry.status, &linked)
             }
         }
+    }
+
+    private mutating func add(leaf status: stat, _ linked: inout Set<FileIdentity>) {
+        guard status.st_nlink <= 1 || linked.insert(status.identity).inserted else { return }
+        files += 1
+        if EntryKind(mode: status.st_mode) == .file { fileBytes &+= UInt64(clamping: status.st_size) }
+        add(status)
     }
 
     private mutating func add(_ status: stat) {
         bytes &+= status.allocatedBytes
         let changed = Duration.seconds(status.st_ctim.tv_sec) + .nanoseconds(status.st_ctim.tv_nsec)
         if changed.wholeNanoseconds > busySince.nanoseconds { busyBytes &+= status.allocatedBytes }
+        digest &+= changed.wholeNanoseconds &+ Int64(status.st_size)
         lastChange = max(lastChange, Timestamp(nanoseconds: changed.wholeNanoseconds))
     }
 }

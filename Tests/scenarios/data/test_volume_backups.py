@@ -1,10 +1,15 @@
 """Backups of volumes: to a folder, to servers, and with full disks, stale locks and lost nodes."""
 
 import contextlib
+import json
+import mmap
 import os
 import re
+import shutil
+import time
 import unittest
 from collections.abc import Iterator
+from pathlib import Path
 
 from harness import IMAGE, PYTHON, ROOT, TIMEOUT_SECONDS, eventually, slow
 from harness.disks import VOLUMES
@@ -31,6 +36,13 @@ cat /sys/fs/cgroup/unified$unified || cat /sys/fs/cgroup$unified ||
     cat /sys/fs/cgroup/freezer$(sed -n 's/.*:freezer://p' $groups)/freezer.state
 """
 THAW_SECONDS = 10
+# As in BackupLimits.swift.
+QUIET_FILES, QUIET_SECONDS = 10_000, 10
+# Delays a node's backups until the file `go` exists.
+WAITING_RESTIC = """#!/bin/sh
+case " $* " in *" backup "*) touch {folder}/began; until [ -e {folder}/go ]; do sleep 0.1; done ;; esac
+exec {folder}/restic "$@"
+"""
 
 
 @needs_restic
@@ -149,6 +161,60 @@ class VolumeBackups(VolumeBackupCase):
         self.swarmctl("leave", "--force")
         self.swarmctl("restore", "--key-file=key", address, "cluster.backup")
         self.assertEqual(self.swarmctl("service", "ls", "--format={{.Name}}").text, "shop_db")
+
+
+@slow
+class QuietBackups(VolumeBackupCase):
+    """A running container mounts a volume of many files, and writes nothing."""
+
+    budget_seconds, is_story = 120, True
+
+    def setUp(self) -> None:
+        if self.script("n1", f"stat --file-system --format=%T {VOLUMES}") not in ("ext2/ext3", "xfs", "btrfs"):
+            self.skipTest("the lab's file system may hide writes through mappings")
+        self.repository, self.data = self.bed.work / "repository", Path(self.lab.folder, "n1/lib/volumes/many/_data")
+        self.restic = f"{PASSWORD} restic --no-cache -r {self.repository}"
+
+    def await_quiet(self) -> None:
+        last = max(path.stat().st_ctime for path in (self.data, self.data / "mark"))
+        self.until("the volume is quiet", lambda: time.time() > last + QUIET_SECONDS)
+
+    def read_in_place(self) -> list[bool]:
+        """For each backup, whether restic has read the volume itself."""
+        snapshots = json.loads(self.script("n1", f"{self.restic} snapshots --json"))
+        return [snapshot["paths"] == [data_of("many")] for snapshot in snapshots]
+
+    def test_a_quiet_volume_is_saved_without_a_copy(self) -> None:
+        self.script("n1", f"{PASSWORD} swarmctl volume repository add {self.repository}")
+        self.swarmctl("run", "--detach", "--init", "--volume=many:/data", *SLEEPER)
+        for number in range(QUIET_FILES):
+            (self.data / str(number)).touch()
+        (self.data / "mark").write_text("aaaa")
+        self.await_volume_list("many")
+        self.await_quiet()
+        saved = self.swarmctl("volume", "backup", "many").text
+        self.assertEqual(self.backups("{{.Kind}}"), ["manual"])
+        self.assertEqual(self.read_in_place(), [True])
+        self.assertEqual(self.script("n1", f"{self.restic} dump {saved.split()[-1]} _data/mark"), "aaaa")
+
+    def test_a_write_to_a_dirty_page_makes_the_backup_start_again_with_a_copy(self) -> None:
+        restic = str(shutil.which("restic"))
+        shutil.copy(restic, self.folder)
+        wrapper = self.write("waiting", WAITING_RESTIC.format(folder=self.folder))
+        wrapper.chmod(0o755)
+        self.on("n1", "mount", "--bind", wrapper, restic)
+        self.addCleanup(self.on, "n1", "umount", "--lazy", restic)
+        with (self.data / "mark").open("r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+            page[:] = b"bbbb"
+            self.await_quiet()
+            client = self.spawn(self.command("swarmctl", "volume", "backup", "many"))
+            self.becomes((self.folder / "began").exists, True)
+            page[:] = b"cccc"
+            (self.folder / "go").touch()
+            self.becomes(client.poll, 0, seconds=self.budget_seconds)
+        self.assertEqual(self.backups("{{.Kind}}"), ["manual", "manual"])
+        self.assertEqual(self.read_in_place(), [True, False])
+        self.assertEqual(self.script("n1", f"{self.restic} dump latest _data/mark"), "cccc")
 
 
 @slow

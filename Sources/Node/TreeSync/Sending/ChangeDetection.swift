@@ -42,6 +42,9 @@ struct ChangeDetection {
         }
     }
 
+    /// Whether syncfs makes every later write alter a signature.
+    var isCoveredBySyncfs: Bool { writeback == .pages }
+
     /// Call this before the entry is read. Returns nil if the next pass must read it again.
     func signature(of entry: OpenEntry) -> StatSignature? {
         // The kernel's clock, without the offset that `Clock.wallTime` may have.

@@ -35,6 +35,14 @@ extension ContainerTasks {
     }
 }
 
+extension TreeSurvey {
+    /// Whether a backup tries to do without a copy. A large volume is not tried, because a write makes it read twice.
+    func isQuiet(at time: Timestamp) -> Bool {
+        showsWrites && files >= BackupLimits.quietFiles && bytes <= BackupLimits.copiedBytes
+            && lastChange + BackupLimits.quietInterval < time
+    }
+}
+
 extension VolumeFolders {
     /// Whether copies of these directories among the volumes are made of reflinks.
     func canClone(_ trees: [String]) -> Bool {

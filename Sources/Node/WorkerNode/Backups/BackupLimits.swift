@@ -2,6 +2,10 @@
 enum BackupLimits {
     /// The largest volume that is copied for a backup where the file system has no reflinks.
     static let copiedBytes: UInt64 = 10 << 30
+    /// A volume is read without a copy if it has this many files, and none has changed for this long. A copy of fewer
+    /// files costs less than the two runs of restic that change the snapshot's tag.
+    static let quietFiles: UInt64 = 10_000
+    static let quietInterval = Duration.seconds(10)
     /// The largest manual backup that is read back.
     static let readBackBytes: UInt64 = 256 << 20
     /// Timeout of a policy's `before` command.

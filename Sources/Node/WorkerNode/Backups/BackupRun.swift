@@ -150,6 +150,7 @@ struct BackupRun: Sendable {
         if let saved = try await saveUnused(sources) { return saved }
         if sources[0].policy.freeze == .zero { return try await read(sources, isLive: true) }
         guard try await canCopy(sources) else { return try await saveInPlace(sources) }
+        if let saved = try await saveQuiet(sources) { return saved }
         do {
             return try await saveCopies(sources)
         } catch let excess as FreezeExcess {
@@ -194,9 +195,32 @@ struct BackupRun: Sendable {
         try await OwnThread.run("backup") { [folders] in
             let usable = try DiskRoom(at: folders.path).usableBytes
             if usable > 0, folders.canClone(sources.map(\.files)) { return true }
-            let sizes = try sources.map { try TreeSurvey(of: [$0.files]).bytes }
+            let sizes = try sources.map { try ($0.survey ?? TreeSurvey(of: [$0.files])).bytes }
             return try folders.hasRoom(forCopies: sizes)
         }
+    }
+
+    /// Reads a volume without a copy or a freeze, and then verifies that nothing has changed meanwhile. Scheduled backups
+    /// do not try it: many nodes make theirs at once, which prevents the exclusive lock for the tag.
+    ///
+    /// - Returns: nil if the volume needs a copy.
+    private func saveQuiet(_ sources: [BackupSource]) async throws -> Saved? {
+        var source = sources[0]
+        guard !isScheduled, sources.count == 1, let before = source.survey, before.isQuiet(at: Clock.wallTime),
+            Restic.isConfined(to: source.pass.folder)
+        else { return nil }
+        // An earlier pass in place may have missed a write through a mapping, which restic would miss again.
+        source.pass.parent = nil
+        do {
+            var saved = try await read([source], isLive: true)
+            let isUnchanged = await measured(source).survey?.digest == before.digest
+            if isUnchanged, try await markConsistent(&saved, of: sources) { return saved }
+        } catch let failure as Failure where failure.code == .dataLoss {
+            // restic cannot read a file that changes its type.
+            tasks.log.info("\(source.name) is backed up from a copy: \(failure)")
+        }
+        await discardAll(of: sources)
+        return nil
     }
 
     /// Freezes the containers only while local copies catch up, so that the repository's speed does not affect them.
@@ -236,16 +260,7 @@ struct BackupRun: Sendable {
     /// Reads the files while containers run, and then the changed ones while they are frozen.
     private func saveInPlace(_ sources: [BackupSource]) async throws -> Saved {
         var first = try await read(sources, isLive: true)
-        // Changing a tag needs an exclusive lock. If another node is writing, the second pass does without.
-        if await !hasChanged(sources, since: first.time) {
-            var marked = 0
-            for source in sources {
-                guard (try? await source.restic.mark(first.ids[marked], isLive: false)) != nil else { break }
-                if let id = try await source.snapshots().last?.id { first.ids[marked] = id }
-                marked += 1
-            }
-            if marked == sources.count { return Saved(ids: first.ids, time: first.time) }
-        }
+        if await !hasChanged(sources, since: first.time), try await markConsistent(&first, of: sources) { return first }
         var second = sources
         for index in second.indices {
             (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true)
@@ -261,6 +276,18 @@ struct BackupRun: Sendable {
             first.warning = excess.warning
             return first
         }
+    }
+
+    /// Removes the tag `live`, which changes the snapshots' ids.
+    ///
+    /// - Returns: false if a tag stays, as when another node is writing: the change needs an exclusive lock.
+    private func markConsistent(_ saved: inout Saved, of sources: [BackupSource]) async throws -> Bool {
+        for (index, source) in sources.enumerated() {
+            guard (try? await source.restic.mark(saved.ids[index], isLive: false)) != nil else { return false }
+            if let id = try await source.snapshots().last?.id { saved.ids[index] = id }
+        }
+        saved.isLive = false
+        return true
     }
 
     private struct FreezeExcess: Error {
@@ -293,7 +320,8 @@ struct BackupRun: Sendable {
     /// restic records a snapshot's size only since version 0.17.
     private func measured(_ source: BackupSource) async -> BackupSource {
         var result = source
-        result.pass.tags.bytes = try? await OwnThread.run("backup") { try TreeSurvey(of: [source.files]).fileBytes }
+        result.survey = try? await OwnThread.run("backup") { try TreeSurvey(of: [source.files]) }
+        result.pass.tags.bytes = result.survey?.fileBytes
         return result
     }
 

@@ -14,6 +14,8 @@ struct BackupSource: Sendable {
     let policy: BackupPolicy
     let restic: Restic
     var pass: Restic.Pass
+    /// The state of ``files`` after the policy's command; nil if they cannot be examined.
+    var survey: TreeSurvey?
     /// Whether this node's last backup of the name has any bytes.
     let hadFiles: Bool
     /// While the directory is open, no other one can get its inode number.

@@ -151,6 +151,19 @@ import TreeSync
         #expect(survey.lastChange.nanoseconds == newest)
     }
 
+    @Test func surveyShowsAChangeThatKeepsSizeAndTime() async throws {
+        let scratch = try Scratch()
+        let path = scratch.source + "/a"
+        try put([1], path)
+        let old = status(path)
+        let before = try TreeSurvey(of: [scratch.source]).digest
+        try await settle()
+        #expect(try TreeSurvey(of: [scratch.source]).digest == before)
+        try put([2], path)
+        try #require(utimensat(AT_FDCWD, path, [old.st_atim, old.st_mtim], 0) == 0)
+        #expect(try TreeSurvey(of: [scratch.source]).digest != before)
+    }
+
     @Test(.enabled(if: isRoot, "mounts a file system: needs root"))
     func mountPointsAreNotEntered() throws {
         let scratch = try Scratch()
@@ -162,6 +175,8 @@ import TreeSync
         try scratch.copy(with: scratch.sender())
         #expect(try File.names(in: scratch.target + "/inner") == [])
         #expect(try TreeSurvey(of: [scratch.source]).files == 0)
+        #expect(try !TreeSurvey(of: [scratch.source]).showsWrites)
+        #expect(try !TreeSurvey(of: [inner]).showsWrites)
         #expect(!TreeSnapshot.canClone(in: inner))
     }
 
