@@ -168,11 +168,7 @@ class SharedGPU(GPUCase):
         }
         self.await_devices("0", "all")
         # The edition prefers a user namespace, which does not fit.
-        services = {key: IDLE | way for key, way in ways.items()}
-        # This image has no NVIDIA_VISIBLE_DEVICES.
-        services["bare"] = IDLE | {"image": IMAGE, "runtime": "nvidia"}
-        self.deploy({"x-swarm-edition": 2027, "services": services})
-        self.swarmctl("exec", f"{self.name}_bare.1", "ls", "/dev/nvidia0")
+        self.deploy({"x-swarm-edition": 2027, "services": {key: IDLE | way for key, way in ways.items()}})
         for key in ways:
             self.assertEqual([task.node for task in self.task_history(f"{self.name}_{key}")], ["n2"], key)
             self.assertEqual(self.computed(f"{self.name}_{key}.1"), "1.2", key)

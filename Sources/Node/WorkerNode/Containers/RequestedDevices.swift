@@ -60,10 +60,7 @@ extension ClusterTask {
     /// - Parameter environment: the container's, with its image's. It only counts for `runtime: nvidia`.
     package func deviceRequests(environment: [String]) -> [DeviceRequest] {
         let prefix: String = DeviceRequest.visibleVariable + "="
-        let stated: String? = environment.last { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
-        // Without the variable, the managers have placed and admitted a service's task as one that takes all cards.
-        let isOfService: Bool = serviceID != ServiceID(value: 0)
-        let visible: String? = stated ?? (isOfService ? "all" : nil)
+        let visible: String? = environment.last { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
         let units: [DeviceRequest] = genericResources.flatMap { resource -> [DeviceRequest] in
             guard case .named(let names) = resource.amount else { return [] }
             return names.compactMap(DeviceRequest.init(qualifiedName:))

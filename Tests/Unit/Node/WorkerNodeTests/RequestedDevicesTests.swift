@@ -20,8 +20,7 @@ import Testing
 
     @Test func theVariableOnlyChoosesAmongTheCardsOfTheRuntime() {
         #expect(choices([], visible: "all") == [])
-        #expect(choices([.ofRuntime], visible: nil) == [.all])
-        #expect(choices([.ofRuntime], visible: "void") == [])
+        #expect(choices([.ofRuntime], visible: nil) == [])
         #expect(choices([.ofRuntime], visible: "0,1") == [.named(["0", "1"])])
         #expect(choices([DeviceRequest(kind: "", choice: .first(count: 1))], visible: "all") == [.first(count: 1)])
     }
