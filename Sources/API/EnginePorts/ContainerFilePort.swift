@@ -23,7 +23,7 @@ public protocol ContainerFilePort: Sendable {
     func changedBinds(of container: String) async throws -> [Docker.ChangedBind]
     /// All files as one archive, excluding mounts.
     func export(_ container: String) async throws -> ArchiveBody
-    func sizes(of container: String) async throws -> ContainerSizes
+    func sizes(of container: ContainerDetails) async throws -> ContainerSizes
     /// Creates an image from the container's current state.
     ///
     /// - Returns: the image's id, `sha256:…`.

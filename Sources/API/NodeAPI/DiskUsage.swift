@@ -16,15 +16,16 @@ extension NodeAPI {
             throw Failure(.invalidArgument, "type: \"\(kind)\" is not one of \(known.joined(separator: ", "))")
         }
         func wants(_ kind: String) -> Bool { kinds.isEmpty || kinds.contains(kind) }
-        let all = try await containers.containers()
+        let all: [ContainerDetails] = wants("container") || wants("image") ? try await containers.containers() : []
         var usage = Docker.DiskUsage()
         if wants("container") { usage.Containers = await containerUsage(of: all, for: exchange.target) }
         if wants("image") {
             let stored = try await images.list()
             let layers = LayerUse(stored)
+            let users: [String: Int64] = Dictionary(all.map { ($0.imageID, 1) }, uniquingKeysWith: +)
             usage.Images = stored.map { image in
                 var summary = Docker.ImageSummary(image, for: exchange.target)
-                summary.Containers = Int64(all.count { $0.imageID == image.id })
+                summary.Containers = users[image.id] ?? 0
                 summary.SharedSize = layers.sharedBytes(of: image)
                 return summary
             }
@@ -59,7 +60,7 @@ extension NodeAPI {
         for container in all {
             var summary = Docker.ContainerSummary(container, now: cluster.now(), for: client)
             // A removed or damaged container must not fail the whole report.
-            let sizes = try? await files.sizes(of: container.id)
+            let sizes = try? await files.sizes(of: container)
             (summary.SizeRw, summary.SizeRootFs) = (sizes?.writtenBytes ?? 0, sizes?.totalBytes ?? 0)
             summary.SizeLog = sizes?.logBytes ?? 0
             summaries.append(summary)

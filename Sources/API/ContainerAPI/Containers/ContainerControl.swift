@@ -82,7 +82,7 @@ extension ContainerAPI {
             else { continue }
             do {
                 // Ignore errors, so that a damaged container is removed too.
-                let size = try? await files.sizes(of: container.id)
+                let size = try? await files.sizes(of: container)
                 try await containers.remove(container.id, force: false, withVolumes: false)
                 report.ContainersDeleted.append(container.id)
                 report.SpaceReclaimed += size?.writtenBytes ?? 0

@@ -17,7 +17,7 @@ extension ContainerAPI {
         if !exchange.target.isOlder(thanMinor: 45) { container.removeIDFromAliases() }
         if exchange.query.flag("service-ports") { container.addServicePorts(of: details) }
         if exchange.query.flag("size") {
-            let sizes = try await files.sizes(of: details.id)
+            let sizes = try await files.sizes(of: found)
             container.SizeRw = sizes.writtenBytes
             container.SizeRootFs = sizes.totalBytes
         }

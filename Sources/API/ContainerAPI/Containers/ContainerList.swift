@@ -43,10 +43,10 @@ extension ContainerAPI {
         return ids
     }
 
-    /// nil if the container was removed in the meantime.
+    /// Nil if the container's image was removed.
     private func sizes(of container: ContainerDetails) async throws -> ContainerSizes? {
         do {
-            return try await files.sizes(of: container.id)
+            return try await files.sizes(of: container)
         } catch let failure as Failure where failure.code == .notFound { return nil }
     }
 

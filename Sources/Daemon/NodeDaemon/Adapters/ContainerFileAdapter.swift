@@ -93,12 +93,11 @@ struct ContainerFileAdapter: ContainerFilePort {
         return archive
     }
 
-    func sizes(of container: String) async throws -> ContainerSizes {
-        let details = try await containers.container(container)
-        let sizes = try await files.sizes(of: try await tree(details, container))
+    func sizes(of container: ContainerDetails) async throws -> ContainerSizes {
+        let sizes = try await files.sizes(of: try await layers(of: container, container.id))
         return ContainerSizes(
             writtenBytes: sizes.written, totalBytes: sizes.written + sizes.image,
-            logBytes: ContainerLog.size(at: details.logPath))
+            logBytes: ContainerLog.size(at: container.logPath))
     }
 
     func commit(_ container: String, _ request: CommitRequest) async throws -> String {
@@ -157,12 +156,23 @@ struct ContainerFileAdapter: ContainerFilePort {
         }
     }
 
-    private func tree(_ container: ContainerDetails, _ name: String) async throws -> ContainerTree {
-        let runtime = container.isTask ? tasks : plain.maker.runtime
+    private func runtime(of container: ContainerDetails) -> ContainerRuntime {
+        container.isTask ? tasks : plain.maker.runtime
+    }
+
+    /// The container's tree without its mounts and its process.
+    private func layers(of container: ContainerDetails, _ name: String) async throws -> ContainerTree {
+        let runtime: ContainerRuntime = runtime(of: container)
         let own = runtime.folder(of: container.id)
         let layers = try await images.store().layersForMount(imageID: try Self.image(of: container))
         var tree = ContainerTree(name: name, layers: layers, upper: own + "/upper", work: own + "/work")
         tree.layers += runtime.ownLayers(of: container.id)
+        return tree
+    }
+
+    private func tree(_ container: ContainerDetails, _ name: String) async throws -> ContainerTree {
+        let own: String = runtime(of: container).folder(of: container.id)
+        var tree: ContainerTree = try await layers(of: container, name)
         tree.rootIsReadOnly = container.definition.HostConfig?.ReadonlyRootfs ?? false
         // The first start creates the working directory if the image lacks it.
         if container.state.phase == .created { tree.workingDirectory = container.definition.config.WorkingDir ?? "" }

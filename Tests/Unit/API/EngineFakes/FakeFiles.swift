@@ -54,7 +54,7 @@ public actor FakeFiles: ContainerFilePort {
     }
 
     public func export(_ container: String) -> ArchiveBody { FakeFiles.pieces() }
-    public func sizes(of container: String) -> ContainerSizes {
+    public func sizes(of container: ContainerDetails) -> ContainerSizes {
         ContainerSizes(writtenBytes: 5, totalBytes: 105, logBytes: 7)
     }
 
