@@ -6,7 +6,17 @@ extension StackPlan {
     /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
     static let dependenciesLabel = StackLabels.dependencies
 
-    func service(named name: String) -> ServicePlan? { services.first { $0.spec.name == name } }
+    /// Uses binary search: the services are ordered by name.
+    func service(named name: String) -> ServicePlan? {
+        var range: Range<Int> = services.indices
+        while !range.isEmpty {
+            let middle: Int = range.lowerBound + range.count / 2
+            let found: String = services[middle].spec.name
+            if found == name { return services[middle] }
+            range = found < name ? middle + 1..<range.upperBound : range.lowerBound..<middle
+        }
+        return nil
+    }
 
     package mutating func labelDependencies() {
         for index in services.indices where !services[index].dependencies.isEmpty {

@@ -29,6 +29,15 @@ import Testing
         }
     }
 
+    @Test func aPlanFindsEachServiceByItsName() throws {
+        let keys: [String] = ["web", "a-b", "a_b", "a", "Z", "10", "9"]
+        let text: String = "services:\n" + keys.map { "  '\($0)': {image: a}\n" }.joined()
+        let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
+        let plan: StackPlan = try ComposeLoader.load(standalone: file, stack: "app")
+        for key in keys { #expect(plan.service(named: "app_" + key)?.key == key) }
+        for name in ["", "app_b", "web"] { #expect(plan.service(named: name) == nil) }
+    }
+
     @Test func servicesAreDeployedAfterTheirDependenciesAreMet() async throws {
         try await FakeEngine.serve { engine in
             await engine.cluster.completeTasks(of: "migrate:1")
