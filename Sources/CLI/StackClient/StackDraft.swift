@@ -133,7 +133,11 @@ package struct StackText: Codable, Hashable {
         folders = project.folderNames
     }
 
-    package init(_ stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) throws {
+    /// - Parameter loaded: gets the text's plan, if the writer has loaded it.
+    package init(
+        _ stack: String, _ objects: StackObjects, procedures: [ServiceProcedure],
+        loaded: (StackPlan?) -> Void = { _ in }
+    ) throws {
         notes = [
             "This text is written from the running services. The cluster does not keep comments, build and "
                 + "pull_policy. It keeps x-pre-deploy and the conditions of depends_on only from deployments by swarmctl "
@@ -164,6 +168,7 @@ package struct StackText: Codable, Hashable {
         }
         let written = StackWriter.text(of: stack, services: specs, procedures: procedures, networks: objects.networks)
         compose = written.text
+        loaded(written.plan)
         if let fault = written.fault {
             notes.append("All services have x-swarm-defaults: false, because the text has an error: \(fault.message)")
         }

@@ -17,28 +17,31 @@ public struct StackWriter {
     /// - Parameters:
     ///   - services: specs by their key in the file.
     ///   - networks: all networks of the cluster.
-    /// - Returns: also the reader's error, if the text cannot be checked against the defaults.
+    /// - Returns: also the reader's error, if the text cannot be checked against the defaults, and the text's plan, if
+    ///   that check has loaded the same text.
     public static func text(
         of stack: String, services: [String: ServiceSpec], procedures: [ServiceProcedure] = [],
         networks: [Docker.Network]
-    ) -> (text: String, fault: ComposeError?) {
+    ) -> (text: String, fault: ComposeError?, plan: StackPlan?) {
         var fault: ComposeError?
         let edition: Edition? = procedures.compactMap { Edition(rawValue: $0.edition) }.first
         func text(_ specs: [String: ServiceSpec], exempt: Set<String>) -> String {
             write(stack, specs, procedures, networks, edition, exempt: exempt)
         }
-        func read(_ text: String) -> [ServicePlan] {
+        func read(_ text: String) -> StackPlan? {
             let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
-            do throws(ComposeError) { return try ComposeLoader.load(standalone: file, stack: stack).services } catch {
+            do throws(ComposeError) { return try ComposeLoader.load(standalone: file, stack: stack) } catch {
                 fault = error
-                return []
+                return nil
             }
         }
         var specs = services.mapValues(withoutDefaults)
         // The reader must not fill in a setting that a service has declined, or that would change it without an edit.
-        let plain: [ServicePlan] = read(text(services, exempt: Set(services.keys)))
+        let plain: [ServicePlan] = read(text(services, exempt: Set(services.keys)))?.services ?? []
+        let shortest: String = text(specs, exempt: [])
+        let plan: StackPlan? = read(shortest)
         var same: [String] = []
-        for (running, filled) in zip(plain, read(text(specs, exempt: []))) {
+        for (running, filled) in zip(plain, plan?.services ?? []) {
             let (old, new) = (running.spec, filled.spec)
             // A service that has had the defaults stops first because its files say so.
             let hadDefaults: Bool = edition != nil || old.labels[OwnLabel.undoesCrashes.name] != nil
@@ -48,8 +51,9 @@ public struct StackWriter {
             if filled.defaults?.withheld(from: new, for: old) == old { same.append(running.key) }
         }
         let exempt = Set(services.keys).subtracting(same)
+        if exempt.isEmpty { return (shortest, fault, plan) }
         for key in exempt { specs[key] = services[key] }
-        return (text(specs, exempt: exempt), fault)
+        return (text(specs, exempt: exempt), fault, nil)
     }
 
     /// Removes the defaults that, once stated, would outlast an edit that ends them, such as a new volume.

@@ -12,11 +12,12 @@ package struct ExportedStack {
     package var notes: [String]
 
     package init(composeFileOf stack: String, _ objects: StackObjects, _ procedures: [ServiceProcedure] = []) throws {
-        let source = try StackText(stack, objects, procedures: procedures)
+        var plan: StackPlan?
+        let source = try StackText(stack, objects, procedures: procedures) { plan = $0 }
         (text, notes) = (source.compose, source.notes)
         do {
             let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
-            notes += try Self.omissions(of: try ComposeLoader.load(standalone: file, stack: stack), objects)
+            notes += try Self.omissions(of: try plan ?? ComposeLoader.load(standalone: file, stack: stack), objects)
         } catch {
             notes.append("The file cannot be deployed as it is: \(CommandFailure.text(of: error))")
         }

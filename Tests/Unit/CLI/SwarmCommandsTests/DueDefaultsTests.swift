@@ -85,7 +85,7 @@ import Testing
 
     /// The service in the export of a running one, after an edit that adds a key.
     private func exported(_ running: ServicePlan, adding key: String = "") throws -> ServicePlan {
-        let (text, fault) = StackWriter.text(of: "app", services: ["web": running.spec], networks: [])
+        let (text, fault, _) = StackWriter.text(of: "app", services: ["web": running.spec], networks: [])
         try #require(fault == nil && text.contains("\n    image:"))
         let edited: String = text.replacing("\n    image:", with: "\n    \(key)\n    image:")
         let file = ComposeFile(name: "compose.yml", bytes: Array(edited.utf8))
