@@ -187,7 +187,8 @@ struct Diagnostics {
         case .scalar(let scalar):
             for name in scalar.unset { unset(name, in: path, at: element.place) }
             // A service's reader notes those of its environment, with each variable's name.
-            if !(path + ".").contains(".environment.") || path.contains(".x-pre-deploy.") {
+            let hasVariables: Bool = scalar.written != nil || scalar.writtenInList != nil
+            if hasVariables, !(path + ".").contains(".environment.") || path.contains(".x-pre-deploy.") {
                 noteMissingValues(in: element, path: path)
             }
             if let first = scalar.text.first, "“”„‘".contains(first), scalar.isPlain {

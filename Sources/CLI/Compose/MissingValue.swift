@@ -41,7 +41,8 @@ extension Element {
     }
 
     static func variableNames(in written: String?) -> [String] {
-        (written ?? "").replacing("$$", with: "").split(separator: "$", omittingEmptySubsequences: false)
+        guard let written else { return [] }
+        return written.replacing("$$", with: "").split(separator: "$", omittingEmptySubsequences: false)
             .dropFirst().map { String($0.drop { $0 == "{" }.prefix { $0.isLetter || $0.isNumber || $0 == "_" }) }
     }
 }
