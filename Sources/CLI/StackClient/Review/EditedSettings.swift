@@ -22,10 +22,11 @@ struct EditedSettings {
     func adding(from original: [String: WrittenSetting]?, to edited: [String: WrittenSetting])
         -> [String: StackOrigin.Edit]
     {
-        let old: [String: WrittenSetting] = Self.byDigest(original ?? edited)
         let new: [String: WrittenSetting] = Self.byDigest(edited)
+        let old: [String: WrittenSetting] = original == edited ? new : original.map(Self.byDigest) ?? new
         var result: [String: StackOrigin.Edit] = edits
         for (key, setting) in old.merging(new, uniquingKeysWith: { first, _ in first }) where result[key] == nil {
+            if old[key] == new[key] { continue }
             // An edit of `.env` changes the text of a setting, but not how it is written.
             var edit = StackOrigin.Edit(path: setting.path, isOfText: old[key]?.written == new[key]?.written)
             edit.before = old[key].map { Self.digest(of: $0, for: edit) }
