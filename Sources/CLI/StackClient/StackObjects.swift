@@ -81,8 +81,10 @@ package struct StackObjects: Sendable {
     }
 
     package func services(of stack: String) -> [Docker.Service] {
-        services.filter { $0.Spec.Labels?[StackLabels.namespace] == stack }
-            .sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
+        let own: [Docker.Service] = services.filter { $0.Spec.Labels?[StackLabels.namespace] == stack }
+        // A comparison of two services would copy both.
+        let names: [String] = own.map { $0.Spec.Name ?? "" }
+        return own.indices.sorted { names[$0] < names[$1] }.map { own[$0] }
     }
 
     package func service(named name: String) -> Docker.Service? { places[name].map { services[$0] } }
@@ -330,6 +332,10 @@ extension FileReference {
         }
         self.init(id: id, name: use.name, target: use.target, uid: use.uid, gid: use.gid, mode: use.mode)
     }
+}
+
+extension [Docker.ServiceSpec] {
+    var byName: [String?: Docker.ServiceSpec] { Dictionary(map { ($0.Name, $0) }) { first, _ in first } }
 }
 
 extension Docker.Service {

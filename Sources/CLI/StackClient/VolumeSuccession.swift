@@ -35,22 +35,24 @@ struct VolumeSuccession {
         self.stack = stack
         let names = Set(wanted.compactMap(\.Name))
         wantedNames = names
+        let running: [String?: Docker.ServiceSpec] = services.map(\.Spec).byName
+        let leftOut: [Docker.Service] = services.filter { !names.contains($0.Spec.Name ?? "") && !$0.isPreDeploy }
         changedImages = wanted.filter { spec in
             guard let new = spec.TaskTemplate else { return false }
-            let own = services.first { $0.Spec.Name == spec.Name }
-            let formers = own.map { [$0] } ?? services.filter { !names.contains($0.Spec.Name ?? "") && !$0.isPreDeploy }
+            let own: Docker.ServiceSpec? = running[spec.Name]
+            let formers: [Docker.ServiceSpec] = own.map { [$0] } ?? leftOut.map(\.Spec)
             return formers.contains { former in
-                guard let old = former.Spec.TaskTemplate, old.ContainerSpec?.Image != new.ContainerSpec?.Image else {
+                guard let old = former.TaskTemplate, old.ContainerSpec?.Image != new.ContainerSpec?.Image else {
                     return false
                 }
                 return old.writableVolumes.intersection(new.writableVolumes).contains { volume in
-                    own != nil || VolumeWriter(spec, of: volume).resembles(VolumeWriter(former.Spec, of: volume))
+                    own != nil || VolumeWriter(spec, of: volume).resembles(VolumeWriter(former, of: volume))
                 }
             }
         }.compactMap(\.Name).sorted()
         var gains: [(volume: String, service: String, writer: VolumeWriter)] = []
         for spec in wanted {
-            let had = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate?.writableVolumes ?? []
+            let had = running[spec.Name]?.TaskTemplate?.writableVolumes ?? []
             let has = spec.TaskTemplate?.writableVolumes ?? []
             for volume in has.subtracting(had) {
                 gains.append((volume, spec.Name ?? "", VolumeWriter(spec, of: volume)))
@@ -59,7 +61,7 @@ struct VolumeSuccession {
         gains.sort { ($0.volume, $0.service) < ($1.volume, $1.service) }
         gained = Set(gains.map { $0.volume })
         let isNextVersion = services.contains { names.contains($0.Spec.Name ?? "") }
-        for former in services where !names.contains(former.Spec.Name ?? "") && !former.isPreDeploy {
+        for former in leftOut {
             let volumes = former.Spec.TaskTemplate?.writableVolumes ?? []
             for gain in gains where volumes.contains(gain.volume) {
                 let mayBeSame =

@@ -22,8 +22,10 @@ struct LostValues {
 
     var all: [Finding] {
         var seen: Set<String> = []
+        let formers: [String?: Docker.ServiceSpec] = running.byName
+        let pruned: [Docker.ServiceSpec] = pruned
         let ofServices = plan.services.flatMap { service -> [Finding] in
-            guard let old = running.first(where: { $0.Name == service.spec.name }) else {
+            guard let old = formers[service.spec.name] else {
                 return pruned.flatMap { cutSettings(of: service, $0) }
             }
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)

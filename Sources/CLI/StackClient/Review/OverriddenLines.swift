@@ -22,9 +22,10 @@ struct OverriddenLines {
 
     init(_ plan: StackPlan, running: [Docker.ServiceSpec]) {
         stack = plan.name
+        let formers: [String?: Docker.ServiceSpec] = running.byName
         for service in plan.services {
             let name: String = service.spec.name
-            let old: [String] = running.first { $0.Name == name }?.TaskTemplate?.ContainerSpec?.Env ?? []
+            let old: [String] = formers[name]?.TaskTemplate?.ContainerSpec?.Env ?? []
             for (variable, origin) in (plan.dotEnvLines[name]?.overridden ?? [:]).sorted(by: { $0.key < $1.key }) {
                 let former: String? = old.first { $0.hasPrefix(variable + "=") }
                 if let former, service.spec.task.container.environment.contains(former) { continue }

@@ -37,12 +37,13 @@ struct RemovedPart: Hashable {
         let hosts = Set(plan.services.flatMap(\.spec.httpClaims).map(\.description))
         let ports = Set(wanted.flatMap { spec in spec.ports.map { $0.identity(in: spec) } })
         let sources = Set(wanted.flatMap(\.dataMounts).map(\.dataSource)).subtracting([""])
+        let successors: [String?: Docker.ServiceSpec] = wanted.byName
         var losses: [RemovedPart] = []
         for old in deployed {
             let name = old.Name ?? ""
             var subjects: [Subject] = []
             var ownClaims: [HTTPClaim] = []
-            if let new = wanted.first(where: { $0.Name == name }) {
+            if let new = successors[name] {
                 subjects = old.dataMounts.flatMap { lost(of: $0, among: new.dataMounts) }
                 ownClaims = ServiceSpec(routesOf: new).httpClaims
             } else {
