@@ -11,7 +11,7 @@ package struct DashboardCommand: AsyncParsableCommand {
         commandName: "dashboard", abstract: "Show and manage the cluster in a browser",
         discussion: """
             EXAMPLES
-              swarmctl dashboard enable --host swarm.example.com   # for good
+              swarmctl dashboard enable --host swarm.example.com   # permanently
               swarmctl dashboard enable                            # the same at port 8443
               swarmctl dashboard                                   # until you end it
               swarmctl dashboard --listen 127.0.0.1:8000
@@ -29,7 +29,7 @@ struct DashboardOpen: ClusterCommand {
         commandName: "open", abstract: "Serve the dashboard until you end this command",
         discussion: """
             Prints a link that works once, in one browser. It needs neither a user nor the reverse proxy. \
-            To serve the dashboard for good, see `swarmctl dashboard enable --help`; `swarmctl dashboard disable` ends that.
+            To serve the dashboard permanently, see `swarmctl dashboard enable --help`; `swarmctl dashboard disable` ends that.
 
             EXAMPLES
               swarmctl dashboard

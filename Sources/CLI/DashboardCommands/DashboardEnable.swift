@@ -13,9 +13,9 @@ package import SwarmClient
 
 package struct DashboardEnable: ClusterCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "enable", abstract: "Serve the dashboard for good, and print a link to choose a password",
+        commandName: "enable", abstract: "Serve the dashboard permanently, and print a link to choose a password",
         discussion: """
-            With --host, the cluster's reverse proxy serves the dashboard, and orders its certificate. With --host-name, \
+            With --host, the cluster's reverse proxy serves the dashboard, and gets its certificate. With --host-name, \
             a reverse proxy of your own serves it by HTTPS, and the managers answer only that proxy, by plain HTTP unless \
             you give a certificate. With neither, each manager serves it at a port, with a self-signed certificate.
 

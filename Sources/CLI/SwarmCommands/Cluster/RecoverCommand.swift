@@ -6,7 +6,7 @@ import SwarmClient
 
 struct RecoverCommand: EngineCommand {
     static let configuration = CommandConfiguration(
-        commandName: "recover", abstract: "Continue with this manager only, after most managers are lost for good",
+        commandName: "recover", abstract: "Continue with this manager only, after most managers are permanently lost",
         discussion: """
             This manager keeps the certificates, join tokens, services, networks, secrets, workers and running containers. The \
             command shows what it will do and asks for confirmation. If lost managers can still be started, start them instead: \

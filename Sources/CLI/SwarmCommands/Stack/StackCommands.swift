@@ -55,8 +55,11 @@ struct StackDeploy: ClusterCommand, WaitingCommand {
             Deploying the same files again only updates services whose image tag, such as web:latest, now means another image, \
             or whose bound file has been edited. A known database keeps its image until `stack update`.
 
-            Services wait for those in `depends_on`. Images with a `build` section are built on this manager if they do not \
-            exist, and pushed to the registry in their name.
+            Services wait for those in `depends_on`.
+
+            Each deployment builds the services with a `build` section, on this manager. If a service also has an `image`, \
+            it is built only when that image is missing, or with --build. The image is pushed to the registry in its name, \
+            or else to the cluster.
 
             Files that SOPS has encrypted for the key of `stack key` are decrypted.
 
