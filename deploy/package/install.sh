@@ -77,9 +77,10 @@ doc=$to/share/doc/swarmd
 rm -rf "$doc/manual"
 install_folder docs "$doc/manual"
 install_folder deploy/examples "$doc/examples"
-# Links between manual and examples follow the new names. Links to the rest of the source become plain text.
+# Links between manual and examples follow the new names. A link to the rest of the source becomes its path there.
+# shellcheck disable=SC2016 # The backticks are Markdown.
 find "$doc" -name '*.md' -exec sed -i -E -e 's|\.\./\.\./docs/|../manual/|g' -e 's|\.\./deploy/examples/|../examples/|g' \
-    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|deploy|README|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
+    -e 's@\[([^]]*)\]\((\.\./)+((Sources|Tests|Protocols|deploy|README|CONTRIBUTING|CHANGELOG)[^)#]*)[^)]*\)@\1 (`\3` in the source)@g' {} +
 # Keep existing settings.
 [ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/package/swarmd.conf "$root/etc/swarm/swarmd.conf"
 
