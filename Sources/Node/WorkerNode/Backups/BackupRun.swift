@@ -200,8 +200,8 @@ struct BackupRun: Sendable {
         }
     }
 
-    /// Reads a volume without a copy or a freeze, and then verifies that nothing has changed meanwhile. Scheduled backups
-    /// do not try it: many nodes make theirs at once, which prevents the exclusive lock for the tag.
+    /// Reads a volume without a copy or a freeze, and then verifies that nothing has changed meanwhile. Scheduled
+    /// backups do not try it: many nodes make theirs at once, which prevents the exclusive lock for the tag.
     ///
     /// - Returns: nil if the volume needs a copy.
     private func saveQuiet(_ sources: [BackupSource]) async throws -> Saved? {
