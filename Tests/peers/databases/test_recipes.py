@@ -66,10 +66,10 @@ class RecipeCase(LabCase):
         repository = ("/mnt/backup", str(self.folder / "backup"))
         return [*read_page("docs/data/databases.md", [repository, *replacements], [section])]
 
-    def loading(self, version: int, volume: str) -> list[Step]:
+    def loading(self, version: int, volume: str, *replacements: tuple[str, str]) -> list[Step]:
         """The steps that load a dump, beginning with the edit that the page describes."""
         edit = rf"sed -Ei 's/postgres:[0-9]+/postgres:{version}/; s/\bdata[0-9]*:/{volume}:/' compose.yml"
-        return [Command(edit), *self.page("Load the dump", ("data17", volume))]
+        return [Command(edit), *self.page("Load the dump", ("data17", volume), *replacements)]
 
     def follow(self, *steps: Step) -> None:
         """Deploys the page's shop first."""
@@ -111,7 +111,7 @@ class MajorUpgrade(RecipeCase):
         self.follow(
             *self.page("Upgrade it"),
             *abandoned,
-            Command("mv compose.yml.old compose.yml && swarmctl stack deploy -c compose.yml shop"),
+            Command("mv compose.yml.old compose.yml && swarmctl stack deploy --allow-loss -c compose.yml shop"),
             lambda: self.check_version(15),
             # The image creates this database, which the dump creates too.
             Command("sql 'CREATE DATABASE shop'"),
@@ -167,7 +167,7 @@ class NightlyDumps(RecipeCase):
             lambda: self.check_failure("shop", "pg_dumpall"),
             *fetch,
             *closed,
-            *self.loading(17, "data17"),
+            *self.loading(17, "data17", ("-c compose.yml", "-c compose.yml -c dump.yml")),
             lambda: self.check_orders(saved),
         ]
 
