@@ -1,6 +1,6 @@
 import ClusterModel
 import LinuxSystem
-import Primitives
+public import Primitives
 import Synchronization
 
 /// Some storages forbid deletion, as a protection against ransomware. restic then retries for minutes while it locks
@@ -35,12 +35,16 @@ extension Restic {
     /// Runs a command until the storage refuses a deletion, and not at all if it has refused these credentials lately.
     @discardableResult
     func runDeleting(_ arguments: [String], input: SharedDescriptor? = nil) async throws -> ResticProcess.Outcome {
-        if let last = Self.refusals.withLock({ $0[repository.name] }), last.access == credentials,
-            Clock.now < last.until
-        {
-            throw refusal(last.quote)
-        }
+        if let recentRefusal { throw recentRefusal }
         return try await run(arguments) { ($0.mustDelete, $0.input) = (true, input) }
+    }
+
+    /// The error of a deletion that the storage has refused to these credentials lately.
+    public var recentRefusal: Failure? {
+        guard let last = Self.refusals.withLock({ $0[repository.name] }), last.access == credentials,
+            Clock.now < last.until
+        else { return nil }
+        return refusal(last.quote)
     }
 
     /// Remembers a refused deletion. That of a lock counts too: an exclusive one that stayed would end all backups.

@@ -216,6 +216,18 @@ class QuietBackups(VolumeBackupCase):
         self.assertEqual(self.read_in_place(), [True, False])
         self.assertEqual(self.script("n1", f"{self.restic} dump latest _data/mark"), "cccc")
 
+    def test_an_unused_volume_trusts_no_file_of_a_live_backup(self) -> None:
+        self.swarmctl("volume", "create", "mapped")
+        self.write_mark("n1", "mapped", "old")
+        self.await_volume_list("mapped")
+        with (self.data / "../../mapped/_data/mark").open("r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+            page[:3] = b"mid"
+            self.swarmctl("volume", "backup", "mapped")
+            self.script("n1", f"{self.restic} tag --add live latest")
+            page[:3] = b"new"
+        self.swarmctl("volume", "backup", "mapped")
+        self.assertEqual(self.script("n1", f"{self.restic} dump latest _data/mark"), "new")
+
 
 @slow
 class RemoteBackups(VolumeBackupCase):

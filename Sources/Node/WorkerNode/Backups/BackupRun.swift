@@ -149,8 +149,8 @@ struct BackupRun: Sendable {
     private func save(_ sources: [BackupSource]) async throws -> Saved {
         if let saved = try await saveUnused(sources) { return saved }
         if sources[0].policy.freeze == .zero { return try await read(sources, isLive: true) }
-        guard try await canCopy(sources) else { return try await saveInPlace(sources) }
         if let saved = try await saveQuiet(sources) { return saved }
+        guard try await canCopy(sources) else { return try await saveInPlace(sources) }
         do {
             return try await saveCopies(sources)
         } catch let excess as FreezeExcess {
@@ -172,9 +172,12 @@ struct BackupRun: Sendable {
             guard await isInUse(sources) || wasUsed() else { return false }
             return await hasChanged(sources, since: time)
         }
+        // A live pass may have missed a write through a mapping, which restic would miss again.
+        var unused = sources
+        for index in unused.indices where unused[index].isParentLive { unused[index].pass.parent = nil }
         do {
-            let saved = try await tasks.volumes.unusedReads.run(of: sources.map(\.name)) { () -> Saved? in
-                wasUsed() ? nil : try await read(sources)
+            let saved = try await tasks.volumes.unusedReads.run(of: sources.map(\.name)) { [unused] () -> Saved? in
+                wasUsed() ? nil : try await read(unused)
             }
             if let saved, await !isTorn() { return saved }
             await discardAll(of: sources)
@@ -195,7 +198,7 @@ struct BackupRun: Sendable {
         try await OwnThread.run("backup") { [folders] in
             let usable = try DiskRoom(at: folders.path).usableBytes
             if usable > 0, folders.canClone(sources.map(\.files)) { return true }
-            let sizes = try sources.map { try ($0.survey ?? TreeSurvey(of: [$0.files])).bytes }
+            let sizes = try sources.map { try TreeSurvey(of: [$0.files]).bytes }
             return try folders.hasRoom(forCopies: sizes)
         }
     }
@@ -203,12 +206,14 @@ struct BackupRun: Sendable {
     /// Reads a volume without a copy or a freeze, and then verifies that nothing has changed meanwhile. Scheduled
     /// backups do not try it: many nodes make theirs at once, which prevents the exclusive lock for the tag.
     ///
-    /// - Returns: nil if the volume needs a copy.
+    /// - Returns: nil if the volume must be saved in another way.
     private func saveQuiet(_ sources: [BackupSource]) async throws -> Saved? {
         var source = sources[0]
         guard !isScheduled, sources.count == 1, let before = source.survey, before.isQuiet(at: Clock.wallTime),
-            Restic.isConfined(to: source.pass.folder)
+            source.restic.recentRefusal == nil, Restic.isConfined(to: source.pass.folder)
         else { return nil }
+        // Without room for a copy, `saveInPlace` does the same with fewer reads.
+        guard try folders.hasRoom(forCopies: [before.bytes]) else { return nil }
         // An earlier pass in place may have missed a write through a mapping, which restic would miss again.
         source.pass.parent = nil
         do {
@@ -218,6 +223,9 @@ struct BackupRun: Sendable {
         } catch let failure as Failure where failure.code == .dataLoss {
             // restic cannot read a file that changes its type.
             tasks.log.info("\(source.name) is backed up from a copy: \(failure)")
+        } catch {
+            await discardAll(of: sources)
+            throw error
         }
         await discardAll(of: sources)
         return nil

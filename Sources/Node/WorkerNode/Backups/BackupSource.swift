@@ -18,6 +18,8 @@ struct BackupSource: Sendable {
     var survey: TreeSurvey?
     /// Whether this node's last backup of the name has any bytes.
     let hadFiles: Bool
+    /// Whether that backup was read while containers could write.
+    let isParentLive: Bool
     /// While the directory is open, no other one can get its inode number.
     private let data: SharedDescriptor
 
@@ -59,6 +61,7 @@ struct BackupSource: Sendable {
         tags.sequence = (earlier.compactMap(\.tags.sequence).max() ?? 0) &+ 1
         let parent = earlier.last(of: hostname, until: Clock.wallTime)
         hadFiles = parent?.tags.bytes ?? 0 > 0
+        isParentLive = parent?.tags.isLive == true
         pass = Restic.Pass(folder: "\(folders.path)/\(name)", host: hostname, tags: tags, parent: parent?.id)
         if order.isOfFolder {
             (pass.folder, pass.mounted) = ("\(folders.path)/.kit", data)
