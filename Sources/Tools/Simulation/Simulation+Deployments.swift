@@ -25,7 +25,8 @@ extension Simulation {
     func planDeployments() {
         scheduler.after(Self.interval) { [self] in
             if let process = leader, process.duties != nil, process.tables.cluster != nil {
-                if isCalm { deployOnceMore(through: process) } else { actOnStacks(through: process) }
+                if isCalm { deployOnceMore(through: process) }
+                if actsByChance { actOnStacks(through: process) }
                 runDeployers(through: process)
             }
             planDeployments()
@@ -87,7 +88,7 @@ extension Simulation {
         propose(write?.changes ?? [], through: process)
     }
 
-    private func deployer(of wish: StackWish, steps: (before: Int, after: Int), detaches: Bool) -> SimulatedDeployer {
+    func deployer(of wish: StackWish, steps: (before: Int, after: Int), detaches: Bool) -> SimulatedDeployer {
         let id = DeploymentID(value: UInt128(nextValue()))
         trace("deployment \(id) begins: \(wish)")
         deploymentChecker.note(wish, as: id)

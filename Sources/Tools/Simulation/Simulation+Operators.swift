@@ -18,7 +18,7 @@ extension Simulation {
         scheduler.after(Self.interval) { [self] in
             if let process = leader, process.duties != nil {
                 operate(process)
-                try operateOnBadDay(through: process)
+                if isCalm || actsByChance { try operateOnBadDay(through: process) }
             }
             planOperations()
         }
@@ -34,6 +34,8 @@ extension Simulation {
             propose([.create(.node(newcomer.joining))], through: process)
         } else if isCalm {
             if deploymentsProblem == nil { propose(restorations(tables), through: process) }
+        } else if options.isScripted {
+            return
         } else if options.hasSchedules, !tables.services.sorted.contains(where: \.spec.mode.isJob) {
             propose([.create(.service(newJob(nextValue(), [])))], through: process)
         } else if chance.perMinute(options.nodeRemovals, every: Self.interval) {
@@ -54,14 +56,21 @@ extension Simulation {
         }
     }
 
-    /// - Parameter interest: the coverage case to count once the changes are applied.
-    func propose(_ changes: [Change], through process: ManagerProcess, as interest: Interest? = nil) {
+    /// - Parameters:
+    ///   - interest: the coverage case to count once the changes are applied.
+    ///   - completion: is told whether they were.
+    func propose(
+        _ changes: [Change], through process: ManagerProcess, as interest: Interest? = nil,
+        completion: @escaping (Bool) -> Void = { _ in }
+    ) {
         if changes.isEmpty { return }
         let changes = VolumeRivals(process.tables).marking(changes)
         noteProposal(changes, in: process.tables)
         let transaction = Transaction(changes, time: wallClock(of: process.id)).checked
         process.propose(transaction) { [self] outcome in
-            if case .success = outcome, let interest { coverage.note(interest) }
+            guard case .success = outcome else { return completion(false) }
+            if let interest { coverage.note(interest) }
+            completion(true)
         }
     }
 

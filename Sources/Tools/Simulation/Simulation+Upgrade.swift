@@ -11,7 +11,7 @@ extension EngineVersion {
 
 extension SimulationOptions {
     /// Whether the cluster begins with the last release's format and workers.
-    var isUpgrade: Bool { workers > 0 && (seed % 84 == 10 || seed % 48 == 3) }
+    var isUpgrade: Bool { workers > 0 && !isScripted && (seed % 84 == 10 || seed % 48 == 3) }
 
     var firstFormat: UInt8 { isUpgrade ? StateFormat.lastRelease : StateFormat.current }
 }

@@ -50,6 +50,7 @@ public final class Simulation {
     var doubted: Set<Int> = []
     var history: History
     let coverage = CoverageCounter()
+    private let script: Script?
     private let story: ((String) -> Void)?
     private(set) var clients: [SimulatedClient] = []
     private var lastValue: UInt64 = 0
@@ -76,13 +77,15 @@ public final class Simulation {
 
     /// - Parameters:
     ///   - faultSeconds: overrides the seed's length of the fault phase.
+    ///   - script: replaces that phase.
     ///   - story: receives each trace line.
-    public init(seed: UInt64, faultSeconds: Int? = nil, story: ((String) -> Void)? = nil) {
+    public init(seed: UInt64, faultSeconds: Int? = nil, script: Script? = nil, story: ((String) -> Void)? = nil) {
         chance = Chance(runOf: seed)
         volumeChance = Chance(volumesOf: seed)
-        var options = SimulationOptions(seed: seed)
+        var options = SimulationOptions(seed: seed, isScripted: script != nil)
         options.faultSeconds = faultSeconds ?? options.faultSeconds
         self.options = options
+        self.script = script
         self.story = story
         history = History(keys: options.keys)
         memberships = MembershipChecker(founding: Membership(voters: (1...UInt64(options.managers)).map { $0 }))
@@ -128,16 +131,8 @@ public final class Simulation {
         for agent in agents { agent.start() }
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }
-        if options.isOfTakeovers, !hasTraps || options.kind != .takeovers { planSourceLoss() }
-        if hasTraps { planTraps() }
-        if hasOverlapTraps { planOverlapTraps() }
-        if hasTraps, options.kind == .mounts, options.isBadDay { planRestoreTraps() }
-        if options.ailments > 0 { planSickness() }
-        if options.fullDataDisks > 0 { planFullDisks() }
         if options.deployments > 0 { planDeployments() }
-        planFaults()
-        planRoles()
-        try run(until: options.faultSeconds * 1_000_000)
+        if let script { try play(script) } else { try playRandomFaults() }
         try beginCalm()
         try run(until: now + Self.clientsAfterFaults)
         isOverForClients = true
@@ -154,6 +149,18 @@ public final class Simulation {
         if options.kind == .managers, options.seed % 4 == 2 { try ScalingRun(in: self).play() }
     }
 
+    private func playRandomFaults() throws {
+        if options.isOfTakeovers, !hasTraps || options.kind != .takeovers { planSourceLoss() }
+        if hasTraps { planTraps() }
+        if hasOverlapTraps { planOverlapTraps() }
+        if hasTraps, options.kind == .mounts, options.isBadDay { planRestoreTraps() }
+        if options.ailments > 0 { planSickness() }
+        if options.fullDataDisks > 0 { planFullDisks() }
+        planFaults()
+        planRoles()
+        try run(until: options.faultSeconds * 1_000_000)
+    }
+
     private func comeToRest() throws {
         let end = now + calm
         // Check only periodically, since the check scans everything.
@@ -161,7 +168,7 @@ public final class Simulation {
         try requireConvergence()
     }
 
-    private func run(until end: Microseconds, isOver: () -> Bool = { false }) throws {
+    func run(until end: Microseconds, isOver: () -> Bool = { false }) throws {
         try scheduler.run(until: end) { violation != nil || isOver() }
         if let violation { throw violation }
     }
@@ -170,6 +177,7 @@ public final class Simulation {
     func fail(_ violation: Violation) { self.violation = self.violation ?? violation }
 
     var now: Microseconds { scheduler.now }
+    var actsByChance: Bool { !isCalm && !options.isScripted }
     var isTraced: Bool { story != nil }
 
     func trace(_ text: @autoclosure () -> String) {

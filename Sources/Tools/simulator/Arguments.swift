@@ -1,7 +1,7 @@
 /// The parsed command line.
 enum Request: Equatable {
     case seeds(first: UInt64, count: UInt64, stopsAtFailure: Bool)
-    case one(seed: UInt64, faultSeconds: Int?, isTraced: Bool, mutant: String?)
+    case one(seed: UInt64, faultSeconds: Int?, script: String?, isTraced: Bool, mutant: String?)
     case kinds(count: UInt64)
     case history(path: String)
     /// Runs a share of the seeds for the parent process.
@@ -20,6 +20,7 @@ extension Request {
                simulator SEED                           run one seed
                simulator --trace SEED                   run one seed and tell its story
                          [--fault-seconds N]            with a phase of faults of that length
+                         [--script FILE]                with these steps instead of random faults
                          [--mutant NAME]                with a deliberate bug, in the build of `make simulate-mutants`
                simulator --kinds COUNT                  list the first seeds, each with what it is about
                simulator --history FILE                 check that a real cluster's history is linearizable
@@ -39,6 +40,7 @@ extension Request {
         var faultSeconds: Int?
         var stopsAtFailure = false
         var mutant: String?
+        var script: String?
         var rest = arguments[...]
         func number(_ name: String) throws(UsageError) -> UInt64 {
             guard let text = rest.popFirst(), let value = UInt64(text) else {
@@ -66,6 +68,9 @@ extension Request {
             case "--mutant":
                 mutant = rest.popFirst()
                 if mutant == nil { throw UsageError(description: "--mutant needs a name") }
+            case "--script":
+                script = rest.popFirst()
+                if script == nil { throw UsageError(description: "--script needs a file") }
             case "--worker": isWorker = true
             case "--fault-seconds": faultSeconds = Int(clamping: try number(argument))
             case "--until-failure": stopsAtFailure = true
@@ -84,9 +89,10 @@ extension Request {
             if stopsAtFailure || isWorker || first != nil {
                 throw UsageError(description: "--until-failure and --first are for several seeds")
             }
-            self = .one(seed: seed, faultSeconds: faultSeconds, isTraced: isTraced, mutant: mutant)
+            self = .one(seed: seed, faultSeconds: faultSeconds, script: script, isTraced: isTraced, mutant: mutant)
         case (nil, let count?):
             if mutant != nil { throw UsageError(description: "--mutant is for one seed") }
+            if script != nil { throw UsageError(description: "--script is for one seed") }
             if faultSeconds != nil { throw UsageError(description: "--fault-seconds is for one seed") }
             self =
                 isWorker

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 import Primitives
 import Simulation
@@ -11,9 +12,18 @@ enum ExitCode {
     static let resources: Int32 = 71
 }
 
-func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
-    let result = Simulation(seed: seed, faultSeconds: faultSeconds, story: isTraced ? { print($0) } : nil).run()
-    if !isTraced { print("options: \(SimulationOptions(seed: seed))") }
+func readScript(at path: String?) throws(UsageError) -> Script? {
+    guard let path else { return nil }
+    guard let data = try? Data(contentsOf: URL(filePath: path)) else {
+        throw UsageError(description: "cannot read the script \(path)")
+    }
+    return Script(String(decoding: data, as: UTF8.self))
+}
+
+func runOne(_ seed: UInt64, faultSeconds: Int?, script: Script?, isTraced: Bool) -> Int32 {
+    let story: ((String) -> Void)? = isTraced ? { print($0) } : nil
+    let result = Simulation(seed: seed, faultSeconds: faultSeconds, script: script, story: story).run()
+    if !isTraced { print("options: \(SimulationOptions(seed: seed, isScripted: script != nil))") }
     print("seed \(seed): \(Double(result.simulated) / 1_000_000) simulated seconds, digest \(result.digest)")
     switch result.violation {
     case nil:
@@ -39,12 +49,9 @@ func checkHistory(at path: String) -> Int32 {
     }
 }
 
-func run(withMutant name: String, _ body: () -> Int32) throws(UsageError) -> Int32 {
+func choose(mutant name: String) throws(UsageError) {
     #if MUTANTS
         Mutants.choose(name)
-        let status = body()
-        if !Mutants.wasReached { print("the run has not come to a mutant \(name)") }
-        return status
     #else
         throw UsageError(description: "this build has no mutants: `make simulate-mutants` makes one in .build/mutants")
     #endif
@@ -59,10 +66,14 @@ do throws(UsageError) {
     case .history(let path): exit(checkHistory(at: path))
     case .kinds(let count):
         for seed in (0...count).dropFirst() { print(seed, SimulationOptions(seed: seed).kind.rawValue) }
-    case .one(let seed, let faultSeconds, let isTraced, let mutant?):
-        exit(try run(withMutant: mutant) { runOne(seed, faultSeconds: faultSeconds, isTraced: isTraced) })
-    case .one(let seed, let faultSeconds, let isTraced, nil):
-        exit(runOne(seed, faultSeconds: faultSeconds, isTraced: isTraced))
+    case .one(let seed, let faultSeconds, let path, let isTraced, let mutant):
+        if let mutant { try choose(mutant: mutant) }
+        let status: Int32 = runOne(
+            seed, faultSeconds: faultSeconds, script: try readScript(at: path), isTraced: isTraced)
+        #if MUTANTS
+            if let mutant, !Mutants.wasReached { print("the run has not come to a mutant \(mutant)") }
+        #endif
+        exit(status)
     case .seeds(let first, let count, let stopsAtFailure):
         var campaign = Campaign(first: first, count: count, stopsAtFailure: stopsAtFailure)
         exit(campaign.run())

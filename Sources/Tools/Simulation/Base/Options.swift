@@ -2,6 +2,8 @@
 /// another's effects (swarm testing).
 public struct SimulationOptions: Sendable {
     public let seed: UInt64
+    /// Whether a ``Script`` replaces the random faults and operators. Such runs have one manager and three workers.
+    public let isScripted: Bool
     /// The initial number of voters.
     public let managers: Int
     /// Managers that may join later.
@@ -142,10 +144,11 @@ public struct SimulationOptions: Sendable {
     /// The number of those members that may be away at a time.
     public let quorumBudget: UInt64
 
-    public init(seed: UInt64) {
+    public init(seed: UInt64, isScripted: Bool = false) {
         let chance = Chance(seed: seed)
-        func rate(_ most: Int) -> Int { chance.percent(45) ? 0 : chance.pick(1...most) }
+        func rate(_ most: Int) -> Int { isScripted || chance.percent(45) ? 0 : chance.pick(1...most) }
         self.seed = seed
+        self.isScripted = isScripted
         // Runs about volumes need several workers, and minutes for a takeover. They are chosen by the seed itself, so
         // that all other runs draw the same options.
         let (hasReplicas, hasMounts) = (seed % 24 == 8, seed % 24 == 15)
@@ -167,16 +170,15 @@ public struct SimulationOptions: Sendable {
         let hasFolders = seed % 48 == 45
         self.hasFolders = hasFolders
         let isLong = hasFolders || isOfSidecars || isOfListeners || isOfSickness || isOfStacks || isOfQuorums
-        managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
-        let changesMembership = chance.percent(50) && !isBadDay
+        managers = isScripted ? 1 : chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
+        let changesMembership = chance.percent(50) && !isBadDay && !isScripted
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
-        clients = isBadDay ? 0 : chance.pick(2...6)
+        clients = isBadDay || isScripted ? 0 : chance.pick(2...6)
         keys = chance.pick(1...4)
         faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isLong ? 2 : 1)
-        workers =
-            isOfVolumes || limitsReplicas || isLong || isOfHandovers
-            ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
+        let needsWorkers: Bool = isOfVolumes || limitsReplicas || isLong || isOfHandovers
+        workers = isScripted ? 3 : needsWorkers ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3) + (isOfQuorums ? 1 : 0)
         operations = isOfTakeovers || isOfStacks ? 0 : chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
         heartbeatSeconds = chance.pick(1...4)
@@ -221,7 +223,8 @@ public struct SimulationOptions: Sendable {
         agentPartitions = rate(12)
         nodeRemovals = hasFolders || isBadDay || isOfTakeovers || isOfSickness ? 0 : rate(4)
         // The nodes of these runs' managers have no agent, and a folder is created only once all nodes have answered.
-        replacements = changesMembership || isBadDay || chance.percent(40) || hasFolders ? 0 : chance.pick(2...20)
+        replacements =
+            changesMembership || isBadDay || isScripted || chance.percent(40) || hasFolders ? 0 : chance.pick(2...20)
         quickRestartPercent = rate(60)
         restartsUnderLease = usesLeases ? rate(40) : 0
         spareMachines = replacements > 0 ? chance.pick(0...2) : 0

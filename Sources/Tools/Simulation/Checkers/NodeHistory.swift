@@ -5,7 +5,7 @@ import Primitives
 /// The nodes' recent states. A change may have been decided on a state that is several entries old.
 struct NodeHistory {
     /// The assumed maximum number of entries between a transaction's creation and its application.
-    private static let inFlight: UInt64 = 50
+    static let inFlight: UInt64 = 50
 
     private var lastDown: [NodeID: UInt64] = [:]
     private var lastClosed: [NodeID: UInt64] = [:]

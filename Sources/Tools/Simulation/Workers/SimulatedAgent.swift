@@ -49,6 +49,8 @@ final class SimulatedAgent {
     var partedFrom: [RaftID: Microseconds] = [:]
     /// The machine keeps its old routing until this time.
     var tablesBusyUntil: Microseconds = 0
+    /// No task's preparation ends before this time.
+    var stalledUntil: Microseconds = 0
     /// Tasks that the machine routes clients to, whether or not its daemon is running.
     private(set) var led: Set<TaskID> = []
     /// Tasks in the machine's networks whose own addresses its clients have looked up.
@@ -355,7 +357,7 @@ extension SimulatedAgent {
         checkSidecars(before: directive)
         switch directive {
         case .prepare(let task, _, _):
-            later(5...300) { [self] in prepared(task) }
+            later(5...300, butNotBefore: stalledUntil) { [self] in prepared(task) }
         case .cancelPreparation, .searchServers: break
         case .start(let id):
             requireFresh(id)

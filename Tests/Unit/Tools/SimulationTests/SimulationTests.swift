@@ -22,6 +22,11 @@ func simulate(_ seed: UInt64, faultSeconds: Int) -> SimulationResult {
         #expect(simulate(seed, faultSeconds: shortFaultSeconds).coverage[.clusterConverged] == 1)
     }
 
+    @Test func aScriptEndsTheRunAtAWrongStep() {
+        let result: SimulationResult = Simulation(seed: 1, script: Script("# A comment.\nsleep soon\n")).run()
+        #expect(result.violation == Violation.liveness("the script stops in line 2: there is no time soon"))
+    }
+
     /// The store's first and later versions prepare their data for seconds, and its health check has no start period.
     @Test func noVersionOfAStoreIsStoppedForALateCheck() {
         var stops: [String] = []
