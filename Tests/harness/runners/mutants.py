@@ -3,6 +3,7 @@
 
 A bug's recorded seed runs first, then the seeds of its kind. A seed counts if a checker says what the table expects,
 and the seed passes without the bug: a checker that rejects everything would find every bug. A crash does not count.
+A bug with a script of its name runs that instead of random faults.
 SIMULATOR names a program that was built with -DMUTANTS, instead of building one.
 """
 import argparse
@@ -17,6 +18,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 TABLE = ROOT / "Tests/Unit/Tools/SimulationTests/testdata/mutants.txt"
+SCRIPTS = TABLE.parent / "scripts"
 BUILD = ROOT / ".build/mutants"
 # A search tries the seeds of one kind up to this one.
 LAST_SEED = 6000
@@ -32,6 +34,11 @@ class Mutant:
     seed: int
     finding: str
 
+    @property
+    def script_options(self) -> list[str]:
+        script: Path = SCRIPTS / f"{self.name}.txt"
+        return ["--script", str(script)] if script.exists() else []
+
 
 def read_table() -> list[Mutant]:
     """Ends the program unless the table and the sources have the same bugs."""
@@ -42,6 +49,8 @@ def read_table() -> list[Mutant]:
         for name in re.findall(r'isMutant\(\s*"([^"]*)"', path.read_text())}
     if odd := built_in ^ {mutant.name for mutant in mutants}:
         sys.exit(f"these bugs need both a line in {TABLE} and an `isMutant` in Sources: {', '.join(sorted(odd))}")
+    if odd := {path.stem for path in SCRIPTS.iterdir()} - built_in:
+        sys.exit(f"these scripts in {SCRIPTS} belong to no bug: {', '.join(sorted(odd))}")
     return mutants
 
 
@@ -83,10 +92,10 @@ class Simulator:
         seeds = dict.fromkeys([mutant.seed, *self.seeds[mutant.kind]])
         found, text = None, f"NOT FOUND in {len(seeds)} seeds"
         for seed in seeds:
-            failure = self.run(seed, "--mutant", mutant.name) or ""
+            failure = self.run(seed, "--mutant", mutant.name, *mutant.script_options) or ""
             if not re.match(f"(safety|liveness): .*({mutant.finding})", failure):
                 continue
-            if without := self.run(seed):
+            if without := self.run(seed, *mutant.script_options):
                 text = f"seed {seed} FAILS WITHOUT THE BUG: {without}"
             else:
                 found, text = seed, failure

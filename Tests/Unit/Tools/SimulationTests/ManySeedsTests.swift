@@ -62,4 +62,21 @@ import Testing
         }
         #expect(!lines.isEmpty)
     }
+
+    /// Each script runs with its mutant's seed, but without the bug.
+    @Test(manySeeds) func scriptsOfTheMutantsPass() throws {
+        let url = try #require(Bundle.module.url(forResource: "testdata/mutants", withExtension: "txt"))
+        let lines = try String(contentsOf: url, encoding: .utf8).split(separator: "\n").filter { !$0.hasPrefix("#") }
+        var played: Int = 0
+        for line in lines {
+            let words = line.split(separator: " ")
+            let file: URL = url.deletingLastPathComponent().appendingPathComponent("scripts/\(words[0]).txt")
+            guard let text = try? String(contentsOf: file, encoding: .utf8) else { continue }
+            let seed = try #require(words.dropFirst(2).first.flatMap { UInt64($0) }, "\(line)")
+            let result: SimulationResult = Simulation(seed: seed, script: Script(text)).run()
+            #expect(result.violation == nil, "\(line)")
+            played += 1
+        }
+        #expect(played > 0)
+    }
 }
