@@ -10,9 +10,9 @@ set -u
 cd "$(dirname "$0")/../../.."
 here=Tests/harness/runners
 work=.build/test-run
-# Number of suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
-# needs the rest of the processors, and delay the daemons by seconds.
-lanes=${LAB_LANES:-3}
+# Number of suites run in parallel: each has its own cluster and mostly waits. Beside the compiler of `make test`, a
+# fourth gains no time, and delays the daemons by seconds.
+lanes=${LAB_LANES:-$([ "${1:-}" = basic ] && echo 3 || echo 4)}
 # The commands' tests mostly wait, because swarmctl watches each new service for 6 s. So several processes share them.
 command_lanes=8
 progress_interval_seconds=60
