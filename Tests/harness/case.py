@@ -42,7 +42,7 @@ def basic(case: Any) -> Any:
 
 
 def slow(test: Any) -> Any:
-    """Leaves a class or a test to `make test-all`."""
+    """Leaves a class or a test to `make test-all`: it takes minutes, or a minute for an event that is rare."""
     test.is_slow = True
     return test
 

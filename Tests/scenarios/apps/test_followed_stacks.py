@@ -5,7 +5,7 @@ import json
 from functools import partial
 from pathlib import Path
 
-from harness import LabCase, eventually, wait_for
+from harness import LabCase, eventually, slow, wait_for
 from harness.forge import HTTP_PORT, TOKEN, WEBHOOK_PORT, Repository
 from harness.load import Diary, visitors
 
@@ -54,6 +54,7 @@ def files_of_a_child(*names: str) -> list[str]:
     return []
 
 
+@slow
 class FollowedStacks(LabCase):
     managers, budget_seconds, port = 3, 200, PORT
     is_story = is_in_memory = True

@@ -2,10 +2,11 @@
 
 import subprocess
 
-from harness import IMAGE, LabCase
+from harness import IMAGE, LabCase, slow
 from harness.commands import TIMEOUT_SECONDS
 
 
+@slow
 class InterruptedHooks(LabCase):
     managers, workers, budget_seconds = 1, 3, 90
 

@@ -2,13 +2,14 @@
 
 from functools import partial
 
-from harness import eventually
+from harness import eventually, slow
 from harness.managers import ManagerCase
 from harness.network_checks import SLEEPER
 
 RECONNECT_SECONDS = 40
 
 
+@slow
 class ChangedAddresses(ManagerCase):
     managers, workers, budget_seconds = 3, 1, 150
 

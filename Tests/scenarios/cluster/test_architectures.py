@@ -9,7 +9,7 @@ import os
 import shutil
 import unittest
 
-from harness import IMAGE, LabCase
+from harness import IMAGE, LabCase, slow
 from harness.commands import Fault, run
 from harness.forge import Repository
 from harness.registry import Registry
@@ -89,6 +89,7 @@ class OneArchitecture(BuildCase):
         self.assertEqual(self.places(), ON_X86)
 
 
+@slow
 class TwoArchitectures(BuildCase):
     managers, at_once, budget_seconds = 2, 3, 120
 

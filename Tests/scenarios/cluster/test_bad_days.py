@@ -98,6 +98,7 @@ class BadDayCase(VolumeCase):
         self.assertTrue(len(found) == len(endings) and all(map(str.endswith, found, endings)), found)
 
 
+@slow
 class BadDays(BadDayCase):
     """The rows that wait for no timeout."""
 

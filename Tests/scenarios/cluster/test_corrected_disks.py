@@ -4,13 +4,14 @@ import shutil
 import unittest
 from typing import Any
 
-from harness import IMAGE, LabCase
+from harness import IMAGE, LabCase, slow
 from harness.disks import STATE, replace_disk
 
 # The file system gives back some blocks when it writes its cache.
 FILL = "for round in 1 2 3; do yes >>/app.log; sync; done; ! echo >/app.log.1"
 
 
+@slow
 @unittest.skipUnless(shutil.which("mkfs.ext4"), "there is no mkfs.ext4: make test-deps")
 class CorrectedDisks(LabCase):
     """Ext4 reserves blocks for root, which the root of a user namespace cannot use."""

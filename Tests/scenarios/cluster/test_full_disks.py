@@ -9,6 +9,7 @@ from harness import IMAGE, LabCase, slow
 from harness.disks import replace_disk
 
 
+@slow
 class FullSoleManager(SmallDiskCase):
     def test_it_warns_uses_its_reserve_and_resumes_after_a_prune(self) -> None:
         unused = self.add_image()

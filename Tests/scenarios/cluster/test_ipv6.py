@@ -1,11 +1,12 @@
 """A cluster whose machines reach each other only over IPv6."""
 
-from harness import eventually
+from harness import eventually, slow
 from harness.case import IPV6_PREFIX
 from harness.network_checks import CURL, SERVER, SLEEPER, url
 from harness.traffic import TrafficCase
 
 
+@slow
 class IPv6Hosts(TrafficCase):
     managers, workers, budget_seconds = 1, 1, 150
     prefix = IPV6_PREFIX

@@ -3,7 +3,7 @@
 import base64
 from typing import Any
 
-from harness import IMAGE
+from harness import IMAGE, slow
 from harness.containers import ContainerCase
 from harness.network_checks import SLEEPER
 
@@ -11,6 +11,7 @@ SERVICES, TASKS_OF_EACH = 500, 10
 CONFIGS, CONFIG_BYTES = 600, 8 << 10
 
 
+@slow
 class LargeState(ContainerCase):
     workers = 1
 

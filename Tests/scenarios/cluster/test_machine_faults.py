@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import PYTHON, raft_log, wait_for
+from harness import PYTHON, raft_log, slow, wait_for
 from harness.containers import ContainerCase
 from harness.disks import STATE
 from harness.hosts import Background
@@ -26,6 +26,7 @@ time.sleep(1000)
 """
 
 
+@slow
 class MachineFaults(ContainerCase):
     budget_seconds = 200
 

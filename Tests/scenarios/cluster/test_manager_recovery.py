@@ -6,7 +6,7 @@ import stat
 import time
 from typing import Any
 
-from harness import IMAGE, eventually, wait_for
+from harness import IMAGE, eventually, slow, wait_for
 from harness.managers import ManagerCase, Process
 from harness.network_checks import SERVER
 
@@ -14,6 +14,7 @@ PORT = 8032
 SURVIVORS = ("n1", "n4")
 
 
+@slow
 class ManagerRecovery(ManagerCase):
     managers, workers, budget_seconds = 3, 1, 300
 

@@ -1,9 +1,10 @@
 """A swarm splits in two if `restore` or `recover` is used while its other managers are healthy."""
 
-from harness import eventually
+from harness import eventually, slow
 from harness.managers import ManagerCase
 
 
+@slow
 class PartedSwarms(ManagerCase):
     managers = 3
 

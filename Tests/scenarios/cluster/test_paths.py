@@ -64,6 +64,7 @@ class PathCase(LabCase):
         self.on(entrance, PYTHON, "-c", CLIENT, self.bed.address(entrance), 4)
 
 
+@slow
 class NarrowPaths(PathCase):
     profile, budget_seconds = NarrowPath(), 90
 

@@ -249,6 +249,7 @@ class PutBack(StandbyCase):
         self.assert_protected(SOURCE, NEW)
 
 
+@slow
 class OlderDisks(StandbyCase):
     def test_a_snapshot_waits_although_the_copy_is_out_of_reach(self) -> None:
         self.snapshot(self.volume(SOURCE))

@@ -110,6 +110,7 @@ class PlannedOutages(PlannedCase):
         self.assertEqual(self.on("n2", "sh", "-c", f"cat {VOLUMES}/{self.name}-aside-*/_data/starts").text, "late")
 
 
+@slow
 class HalfCopiedVolumes(PlannedCase):
     managers, workers, at_once = 1, 1, 3
 

@@ -157,6 +157,7 @@ class LeftFolders(FolderCase):
         self.assertEqual(self.status().count(f"--undismiss left-folder/{self.name}_"), 1)
 
 
+@slow
 class FoldersOfALostNode(FolderCase):
     budget_seconds = 90
 

@@ -116,6 +116,7 @@ class DiskCase(LabCase):
         self.assertNotIn(f"{self.name}-aside", self.listing())
 
 
+@slow
 class StandbyDisks(DiskCase):
     def test_refreshes_on_xfs_read_only_changes_and_show_one_moment(self) -> None:
         self.check_large_file("xfs")

@@ -479,6 +479,7 @@ class SlowPath(SlowLossyPath):
     loss_percent = 0
 
 
+@slow
 class FullSendBuffers(StreamCase):
     """When a program exits, its output fills the node's socket: unacknowledged, or with more of it waiting."""
 
@@ -506,6 +507,7 @@ class FullSendBuffers(StreamCase):
             self.assertEqual((result.status, len(result.stdout)), (3, size), result.stderr)
 
 
+@slow
 class StreamRestarts(StreamCase):
     budget_seconds = 150
 
