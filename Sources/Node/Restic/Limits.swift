@@ -27,6 +27,8 @@ enum ResticLimits {
     static let startToLock = Duration.seconds(30)
     /// How long no deletion is tried after the storage has refused one.
     static let refusalPause = Duration.seconds(3600)
+    /// The age from which any node removes a tentative snapshot, because its own node may be gone.
+    static let tentativeLifetime: Duration = .seconds(7 * 24 * 3600)
     static let hostnameBytes = 64
     static let checkAttempts = 3
     /// A scheduled check reads one of this many parts of the data.

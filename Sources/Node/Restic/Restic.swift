@@ -64,6 +64,13 @@ public struct Restic: Sendable {
         try await listing().snapshots.filter { volume == nil || $0.tags.volume == volume }
     }
 
+    /// The backups of a volume, and its tentative snapshots, which must not be used as backups.
+    public func allSnapshots(of volume: String) async throws -> (backups: [ResticSnapshot], tentative: [ResticSnapshot])
+    {
+        let all: SnapshotListing = try await listing()
+        return (all.snapshots.filter { $0.tags.volume == volume }, all.tentative.filter { $0.tags.volume == volume })
+    }
+
     func listing() async throws -> SnapshotListing {
         let outcome = try await run(["snapshots", "--json", "--no-lock"]) { $0.stall = timeouts.open }
         // restic prints an empty list and exits with 0.
@@ -210,13 +217,13 @@ public struct Restic: Sendable {
         return try snapshot(in: try await run(arguments) { $0.input = content })
     }
 
-    /// Adds or removes the tag `live`, which gives the snapshot a new id.
-    public func mark(_ snapshot: String, isLive: Bool) async throws {
-        let outcome = try await runDeleting(["tag", isLive ? "--add" : "--remove", SnapshotTags.live, "--", snapshot])
-        // restic exits with 0 if it cannot read or rewrite the snapshot.
-        if outcome.lines.contains(Array("no snapshots were modified".utf8)) {
-            throw Failure(.notFound, "restic cannot tag the backup \(snapshot) in \(repository.name): \(Self.list)")
-        }
+    /// Turns a tentative snapshot into a consistent backup. Only the listing tells the result: restic may exit with 0
+    /// without a change, and it has written the new snapshot when a storage refuses to delete the old one.
+    ///
+    /// - Returns: the backup's id, or nil, as when another node is writing: the change needs an exclusive lock.
+    public func confirm(_ snapshot: String, of volume: String) async throws -> String? {
+        _ = try? await runDeleting(["tag"] + SnapshotTags.confirmation(of: volume) + ["--", snapshot])
+        return try await snapshots(of: volume).last { $0.original?.hasPrefix(snapshot) == true }?.id
     }
 
     /// Removes a snapshot. Its data stays until the next prune.

@@ -5,9 +5,11 @@ public import Primitives
 /// The facts about a volume's backup that its snapshot's tags hold.
 public struct SnapshotTags: Hashable, Sendable {
     static let scheduled = "scheduled"
-    static let live = "live"
+    private static let live = "live"
     private static let ofKit = "of-kit"
     static let volumePrefix = "volume="
+    /// Replaces ``volumePrefix``, so that version 0.9.0 and `restic --tag volume=NAME` overlook the snapshot too.
+    private static let tentativePrefix: String = "tentative="
     private static let labelsPrefix = "labels="
     private static let createdPrefix = "created="
     private static let identityPrefix = "identity="
@@ -24,6 +26,8 @@ public struct SnapshotTags: Hashable, Sendable {
     public var isScheduled: Bool
     /// Files may have changed while they were read.
     public var isLive: Bool
+    /// The node has yet to verify that no file has changed. Until then, the snapshot is no backup.
+    public var isTentative: Bool = false
     /// The volume's labels, by which a service finds an anonymous volume.
     public var labels: [String: String]
     /// The volume's creation time, which tells it from others of its name. It is only compared for equality, so a wrong
@@ -62,7 +66,7 @@ public struct SnapshotTags: Hashable, Sendable {
         func value(_ prefix: String) -> String? {
             tags.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
         }
-        guard let volume = value(Self.volumePrefix) else { return nil }
+        guard let volume = value(Self.volumePrefix) ?? value(Self.tentativePrefix) else { return nil }
         let labels = value(Self.labelsPrefix).flatMap(DockerJSON.bytes(base64:)).flatMap {
             try? DockerJSON.decode([String: String].self, answer: $0)
         }
@@ -80,6 +84,7 @@ public struct SnapshotTags: Hashable, Sendable {
         incarnation = value(Self.incarnationPrefix)
         folder = value(Self.folderPrefix)
         isOfKit = tags.contains(Self.ofKit)
+        isTentative = value(Self.volumePrefix) == nil
         companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map {
             Self.unescaped(String($0.dropFirst(Self.companionPrefix.count)))
         }
@@ -101,10 +106,17 @@ public struct SnapshotTags: Hashable, Sendable {
         tag.replacing("%2C", with: ",").replacing("%25", with: "%")
     }
 
+    /// The options of `restic tag` that turn a tentative snapshot into a consistent backup.
+    static func confirmation(of volume: String) -> [String] {
+        let name: String = escaped(volume)
+        return ["--add=\(volumePrefix)\(name)", "--remove=\(tentativePrefix)\(name)", "--remove=\(live)"]
+    }
+
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.
     var texts: [String] {
+        let prefix: String = isTentative ? Self.tentativePrefix : Self.volumePrefix
         var texts =
-            [Self.volumePrefix + Self.escaped(volume)] + (isScheduled ? [Self.scheduled] : [])
+            [prefix + Self.escaped(volume)] + (isScheduled ? [Self.scheduled] : [])
             + (isLive ? [Self.live] : [])
         if let created { texts.append(Self.createdPrefix + created.rfc3339) }
         if let identity { texts.append(Self.identityPrefix + DockerJSON.base64(identity.serialized())) }
@@ -129,6 +141,13 @@ public struct ResticSnapshot: Hashable, Sendable {
     public var time: Timestamp
     public var host: String
     public var tags: SnapshotTags
+    /// The snapshot's id before its tags were changed.
+    var original: String?
+
+    /// Whether an interrupted backup has left this snapshot, given that `host` runs no backup now.
+    public func isAbandoned(seenFrom host: String, now: Timestamp) -> Bool {
+        tags.isTentative && (self.host == host || time + ResticLimits.tentativeLifetime < now)
+    }
 }
 
 extension [ResticSnapshot] {
@@ -143,8 +162,9 @@ struct SnapshotListing {
     /// Begins the tag of a marker: a snapshot that declares another one as discarded. The other's id follows.
     static let markerPrefix = "discards="
 
-    /// The snapshots of volumes, oldest first, without the discarded ones.
+    /// The snapshots of volumes, oldest first, without the tentative and the discarded ones.
     var snapshots: [ResticSnapshot] = []
+    var tentative: [ResticSnapshot] = []
     var discarded: [ResticSnapshot] = []
     var states: [StateSnapshot] = []
     /// The ids of the markers whose snapshot is removed.
@@ -152,7 +172,7 @@ struct SnapshotListing {
 
     private struct Entry: Decodable {
         var id, time: String
-        var hostname: String?
+        var hostname, original: String?
         var tags: [String]?
     }
 
@@ -161,7 +181,9 @@ struct SnapshotListing {
         var markers: [(id: String, target: Substring)] = []
         for entry in try DockerJSON.decode([Entry].self, answer: line) {
             if let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) {
-                snapshots.append(ResticSnapshot(id: entry.id, time: time, host: entry.hostname ?? "", tags: tags))
+                let host: String = entry.hostname ?? ""
+                snapshots.append(
+                    ResticSnapshot(id: entry.id, time: time, host: host, tags: tags, original: entry.original))
             } else if let state = StateSnapshot(id: entry.id, time: entry.time, tags: entry.tags ?? []) {
                 states.append(state)
             } else if let tag = entry.tags?.first(where: { $0.hasPrefix(Self.markerPrefix) }) {
@@ -175,6 +197,8 @@ struct SnapshotListing {
         func isDiscarded(_ snapshot: ResticSnapshot) -> Bool { markers.contains { snapshot.id.hasPrefix($0.target) } }
         discarded = snapshots.filter(isDiscarded)
         snapshots.removeAll(where: isDiscarded)
+        tentative = snapshots.filter(\.tags.isTentative)
+        snapshots.removeAll(where: \.tags.isTentative)
         states.removeAll { state in markers.contains { state.id.hasPrefix($0.target) } }
     }
 }

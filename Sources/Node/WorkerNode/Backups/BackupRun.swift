@@ -217,9 +217,9 @@ struct BackupRun: Sendable {
         // An earlier pass in place may have missed a write through a mapping, which restic would miss again.
         source.pass.parent = nil
         do {
-            var saved = try await read([source], isLive: true)
+            var saved = try await read([source], isLive: true, isTentative: true)
             let isUnchanged = await measured(source).survey?.digest == before.digest
-            if isUnchanged, try await markConsistent(&saved, of: sources) { return saved }
+            if isUnchanged, try await confirm(&saved, of: sources) { return saved }
         } catch let failure as Failure where failure.code == .dataLoss {
             // restic cannot read a file that changes its type.
             tasks.log.info("\(source.name) is backed up from a copy: \(failure)")
@@ -267,32 +267,35 @@ struct BackupRun: Sendable {
 
     /// Reads the files while containers run, and then the changed ones while they are frozen.
     private func saveInPlace(_ sources: [BackupSource]) async throws -> Saved {
-        var first = try await read(sources, isLive: true)
-        if await !hasChanged(sources, since: first.time), try await markConsistent(&first, of: sources) { return first }
+        var first = try await read(sources, isLive: true, isTentative: true)
+        if await !hasChanged(sources, since: first.time), try await confirm(&first, of: sources) { return first }
         var second = sources
         for index in second.indices {
             (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true)
         }
+        var saved: Saved
         do {
-            let saved = try await frozen(sources) { [second] in try await read(second) }
-            await discard(first.ids, of: sources)
-            return saved
+            saved = try await frozen(sources) { [second] in try await read(second) }
         } catch {
             // restic may have finished some volumes, also between the thaw and its cancellation.
-            await discardAll(of: sources, except: first.ids)
+            await discardAll(of: sources, except: error is FreezeExcess ? first.ids : [])
             guard let excess = error as? FreezeExcess else { throw error }
-            first.warning = excess.warning
-            return first
+            // Unlike a change of the first pass's tags, another pass needs neither an exclusive lock nor a deletion.
+            for index in second.indices { second[index].pass.isUrgent = false }
+            saved = try await read(second, isLive: true)
+            saved.warning = excess.warning
         }
+        await discard(first.ids, of: sources)
+        return saved
     }
 
-    /// Removes the tag `live`, which changes the snapshots' ids.
+    /// Turns verified snapshots into backups, which changes their ids.
     ///
-    /// - Returns: false if a tag stays, as when another node is writing: the change needs an exclusive lock.
-    private func markConsistent(_ saved: inout Saved, of sources: [BackupSource]) async throws -> Bool {
+    /// - Returns: false if one stays tentative.
+    private func confirm(_ saved: inout Saved, of sources: [BackupSource]) async throws -> Bool {
         for (index, source) in sources.enumerated() {
-            guard (try? await source.restic.mark(saved.ids[index], isLive: false)) != nil else { return false }
-            if let id = try await source.snapshots().last?.id { saved.ids[index] = id }
+            guard let id = try await source.restic.confirm(saved.ids[index], of: source.name) else { return false }
+            saved.ids[index] = id
         }
         saved.isLive = false
         return true
@@ -333,11 +336,12 @@ struct BackupRun: Sendable {
         return result
     }
 
-    private func read(_ sources: [BackupSource], isLive: Bool = false) async throws -> Saved {
+    private func read(_ sources: [BackupSource], isLive: Bool = false, isTentative: Bool = false) async throws -> Saved
+    {
         var saved = Saved(ids: [], time: Clock.wallTime, isLive: isLive)
         for source in sources {
             var pass = source.pass
-            pass.tags.isLive = isLive
+            (pass.tags.isLive, pass.tags.isTentative) = (isLive, isTentative)
             // With one time, `--at` and keep rules treat all of them alike.
             if sources.count > 1 { pass.copiedAt = pass.copiedAt ?? saved.time }
             do {

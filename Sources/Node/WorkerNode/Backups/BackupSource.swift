@@ -57,8 +57,12 @@ struct BackupSource: Sendable {
         }
         tags.isOfKit = order.isOfKit
         if !order.incarnation.isEmpty { tags.incarnation = order.incarnation }
-        let earlier = try await restic.snapshots(of: name)
-        tags.sequence = (earlier.compactMap(\.tags.sequence).max() ?? 0) &+ 1
+        let (earlier, tentative) = try await restic.allSnapshots(of: name)
+        for leftover in tentative where leftover.isAbandoned(seenFrom: hostname, now: Clock.wallTime) {
+            // After a failure, the next backup tries again.
+            try? await restic.forget(leftover.id)
+        }
+        tags.sequence = ((earlier + tentative).compactMap(\.tags.sequence).max() ?? 0) &+ 1
         let parent = earlier.last(of: hostname, until: Clock.wallTime)
         hadFiles = parent?.tags.bytes ?? 0 > 0
         isParentLive = parent?.tags.isLive == true
@@ -85,6 +89,7 @@ struct BackupSource: Sendable {
 
     /// The snapshots that this run has made.
     func snapshots() async throws -> [ResticSnapshot] {
-        try await restic.snapshots(of: name).filter { $0.tags.moment == pass.tags.moment }
+        let (backups, tentative) = try await restic.allSnapshots(of: name)
+        return (backups + tentative).filter { $0.tags.moment == pass.tags.moment }
     }
 }

@@ -47,15 +47,19 @@ final class ResticTests {
         (pass.tags.node, pass.tags.bytes, pass.tags.sequence) = (NodeID(value: 9), 4, 2)
         (pass.tags.moment, pass.tags.companions) = ("m", ["log"])
         pass.copiedAt = Timestamp(rfc3339: "2026-01-02T03:04:05Z")
-        try await restic.mark(try await restic.backUp(pass), isLive: false)
-        pass.tags.isLive = false
+        pass.tags.isTentative = true
+        let tentative: String = try await restic.backUp(pass)
+        #expect(try await restic.snapshots().isEmpty)
+        let confirmed: String? = try await restic.confirm(tentative, of: "data")
+        (pass.tags.isLive, pass.tags.isTentative) = (false, false)
         let snapshot = try #require(try await restic.snapshots(of: "data").last)
+        #expect(snapshot.id == confirmed)
         #expect(snapshot.tags == pass.tags && snapshot.host == "n1" && snapshot.time == pass.copiedAt)
         #expect(try await restic.bytes(of: snapshot.id) == 4)
         try await restic.restore(snapshot.id, into: "\(folder)/restored")
         #expect(try File.readText("\(folder)/restored/_data/file") == "rows")
         #expect(await failure { _ = try await restic.bytes(of: "0123abcd") }?.code == .notFound)
-        #expect(await failure { try await restic.mark("0123abcd", isLive: false) }?.code == .notFound)
+        #expect(try await restic.confirm("0123abcd", of: "data") == nil)
     }
 
     @Test func keepRulesSpareManualBackupsAndThoseOfOtherHostsAndVolumes() async throws {

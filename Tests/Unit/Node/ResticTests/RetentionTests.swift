@@ -97,6 +97,26 @@ import Testing
         #expect(listing.snapshots.last(of: "n1", until: now)?.id == "2026-03-02T03")
     }
 
+    @Test func aTentativeSnapshotIsNoBackupAndPushesOutNone() throws {
+        let tags: String = #""tentative=data","scheduled","live","created=\#(Self.created)""#
+        let entries: [String] = [entry("2026-03-01T03"), entry("2026-03-02T03", tags: tags)]
+        #expect(try expired("1", entries).isEmpty)
+        let listing: SnapshotListing = try SnapshotListing([Array("[\(entries.joined(separator: ","))]".utf8)])
+        #expect(listing.snapshots.map(\.id) == ["2026-03-01T03"])
+        #expect(listing.tentative.map(\.id) == ["2026-03-02T03"])
+    }
+
+    @Test func anotherHostsTentativeSnapshotIsAbandonedOnlyWhenItIsOld() {
+        var snapshot: ResticSnapshot = .init(id: "a", time: .zero, host: "n1", tags: SnapshotTags(volume: "data"))
+        let last: Timestamp = Timestamp.zero + ResticLimits.tentativeLifetime
+        let later: Timestamp = last + Duration.seconds(1)
+        #expect(!snapshot.isAbandoned(seenFrom: "n1", now: later))
+        snapshot.tags.isTentative = true
+        #expect(snapshot.isAbandoned(seenFrom: "n1", now: last))
+        #expect(!snapshot.isAbandoned(seenFrom: "n2", now: last))
+        #expect(snapshot.isAbandoned(seenFrom: "n2", now: later))
+    }
+
     @Test func aDiscardedBackupIsNotCountedAndItsMarkerOutlivesIt() throws {
         let (good, marker) = (entry("2026-03-01T03"), entry("2026-03-02T04", tags: #""discards=2026-03-02""#))
         #expect(try expired("1", [good, entry("2026-03-02T03"), marker]) == ["2026-03-02T03"])
