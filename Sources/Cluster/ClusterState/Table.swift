@@ -9,11 +9,14 @@ public protocol TableObject: Sendable {
 
     init(entry: Entry)
     var entry: Entry { get }
+    /// Passes the entry's object to `body`. Unlike `init(entry:)`, this does not retain each of its fields.
+    static func borrow(_ entry: Entry, _ body: (Self) throws -> Void) rethrows
 }
 
 extension TableObject where Entry == Shared<Self> {
     public init(entry: Entry) { self = entry.value }
     public var entry: Entry { Shared(self) }
+    public static func borrow(_ entry: Entry, _ body: (Self) throws -> Void) rethrows { try body(entry.value) }
 }
 
 extension Node: TableObject {}
@@ -34,6 +37,7 @@ extension HistoryEntry: TableObject {}
 extension ClusterTask: TableObject {
     public init(entry: ClusterTask) { self = entry }
     public var entry: ClusterTask { self }
+    public static func borrow(_ entry: ClusterTask, _ body: (ClusterTask) throws -> Void) rethrows { try body(entry) }
 }
 
 /// One kind of object by id: a persistent map, so a copy costs O(1) and is a consistent snapshot.
@@ -94,7 +98,17 @@ public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
     @_specialize(where Tag == ServiceTag, Object == Service)
     @_specialize(where Tag == NodeTag, Object == Node)
     public func forEachUnordered(_ body: (Object) throws -> Void) rethrows {
-        for entry in entries { try body(Object(entry: entry.value)) }
+        for entry in entries { try Object.borrow(entry.value, body) }
+    }
+
+    /// The objects that meet the condition, ordered by id. The others are neither copied nor sorted.
+    @_specialize(where Tag == ServiceTag, Object == Service)
+    public func filter(_ isIncluded: (Object) -> Bool) -> [Object] {
+        var ids: [Identifier<Tag>] = []
+        for (id, entry) in entries {
+            Object.borrow(entry) { if isIncluded($0) { ids.append(id) } }
+        }
+        return ids.sorted().compactMap { self[$0] }
     }
 
     /// Ids that begin with the given text, ordered.

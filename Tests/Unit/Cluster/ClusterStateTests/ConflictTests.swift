@@ -42,6 +42,16 @@ import Testing
         #expect(apply([.create(.service(service(8, port(81))))], to: &tables) != nil)
     }
 
+    @Test func theHoldersOfAPortAreFoundInTheOrderOfTheirIDs() {
+        var tables = tables
+        for id in (1...40).reversed() {
+            let holder: Service = service(UInt128(id), port(id.isMultiple(of: 10) ? 80 : 81, .host))
+            #expect(apply([.create(.service(holder))], to: &tables) == nil)
+        }
+        let holders: [Service] = tables.services.filter { $0.claimedPorts.first?.publishedPort == 80 }
+        #expect(holders.map(\.spec.name) == ["s10", "s20", "s30", "s40"])
+    }
+
     @Test func inOneTransactionServicesSwapTheirPorts() throws {
         var tables = tables
         #expect(
