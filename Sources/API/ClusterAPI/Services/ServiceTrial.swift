@@ -210,10 +210,21 @@ extension Docker.PlacementObstacle {
 extension PortRelease {
     /// Takes ports from all other services of a deployment that do not ask for the same ports themselves.
     fileprivate init(for spec: ServiceSpec, among services: [Docker.ServiceSpec], in tables: ClusterTables) {
+        let doorPorts: [UInt16] = tables.doorPorts
+        let claims: [HTTPClaim] = spec.httpClaims
+        let holders: [Service] = tables.services.filter { other in
+            guard other.spec.name != spec.name else { return false }
+            return other.claimedPorts.contains { held in spec.ports.contains { $0.conflicts(with: held) } }
+                || spec.httpConflict(with: other.spec, doorPorts: doorPorts, claims: claims) != nil
+        }
+        guard !holders.isEmpty else {
+            self.init(givers: [])
+            return
+        }
         let others = services.filter { other in
-            if spec.httpConflict(with: ServiceSpec(routesOf: other), doorPorts: tables.doorPorts) != nil {
-                return false
-            }
+            guard holders.contains(where: { $0.spec.name == other.Name }),
+                spec.httpConflict(with: ServiceSpec(routesOf: other), doorPorts: doorPorts) == nil
+            else { return false }
             let asked = other.EndpointSpec?.Ports ?? []
             return !spec.ports.contains { port in
                 asked.contains {

@@ -25,9 +25,9 @@ public enum ServiceName {
         let lowercased = name.lowercased()
         let owner =
             tables.service(named: name)
-            ?? tables.services.sorted.first {
+            ?? tables.services.filter {
                 $0.spec.name.utf8.count == name.utf8.count && $0.spec.name.lowercased() == lowercased
-            }
+            }.first
         guard let taken = owner?.spec.name else { return }
         let reason = taken == name ? "" : ", and DNS cannot tell \(name) from it: choose another name"
         throw Failure(.alreadyExists, TransactionRefusal.nameTaken(kind: "service", name: taken).description + reason)

@@ -284,7 +284,12 @@ public enum ServiceValidation {
     private static func checkPorts(
         _ spec: ServiceSpec, _ existing: Service?, _ tables: ClusterTables
     ) throws(Failure) {
-        let book = PublishedPorts.Book(tables.services.sorted.map(\.withClaimedPorts))
+        if spec.ports.isEmpty { return }
+        let numbers: Set<UInt16> = Set(spec.ports.map(\.publishedPort))
+        let holders: [Service] = tables.services.filter { other in
+            other.claimedPorts.contains { numbers.contains($0.publishedPort) }
+        }
+        let book = PublishedPorts.Book(holders.map(\.withClaimedPorts))
         for (index, port) in spec.ports.enumerated() {
             if port.targetPort == 0 { throw refuse("EndpointSpec: target port must be provided") }
             try checkAddress(port, existing)
