@@ -11,7 +11,7 @@ enum ComposeLimits {
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
     static let files = 64
     /// Services in one file, with the inactive ones: twice as many as one deployment takes.
-    static let services = 2_000
+    static let services = 4_000
     /// Variables for which an editor offers a field.
     static let outlinedVariables = 1_000
     /// Length of a file's name in the name of its config.

@@ -210,7 +210,7 @@ public enum DeploymentLimits {
 
     public static let steps = 1000
     public static let changedServices = 2000
-    public static let plannedServices = 1000
+    public static let plannedServices = 2000
     public static let plannedObjects = 5000
     public static let planRequestBytes = 16 << 20
     /// For each list of names or texts in a plan.

@@ -53,7 +53,7 @@ import Testing
     @Test func theFirstServiceTooManyEndsTheParsing() {
         let error = fault(Self.services(ComposeLimits.services + 1, "") + "[ no YAML")
         #expect(
-            error.hasSuffix(":2002:3: the file has more than the limit of 2000 services: split the stack into several"))
+            error.hasSuffix(":4002:3: the file has more than the limit of 4000 services: split the stack into several"))
         let keys = (0...ComposeLimits.services).map { "s\($0): a" }.joined(separator: ", ")
         #expect(throws: Never.self) { try load(Self.services(1, "") + "x-a: {services: {\(keys)}}") }
     }

@@ -123,7 +123,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let services = (0...DeploymentLimits.plannedServices).map { "s\($0): {image: a}" }.joined(separator: ", ")
             let refused = try await ComposeFolder().stack("deploy", "services: {\(services)}", on: engine)
-            #expect(refused.status == 1 && refused.stderr.contains("the plan has 1001 services"), "\(refused)")
+            #expect(refused.status == 1 && refused.stderr.contains("the plan has 2001 services"), "\(refused)")
             let tables = try await engine.cluster.tables()
             #expect(tables.services.count == 0 && tables.network(named: "app_default") == nil)
         }
