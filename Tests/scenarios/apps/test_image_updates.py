@@ -314,9 +314,12 @@ class Probations(UpdateCase):
     def test_failing_route_names_the_update(self) -> None:
         self.publish("one")
         self.release(ports=[], **{"x-http": {"host": f"{self.name}.test", "port": 80}})
-        answer = r"printf 'HTTP/1.1 500 Broken\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'"
-        self.publish(script=f"trap 'exit 0' TERM; nc -ll -p 80 -e sh -c \"read line; {answer}; sleep 1\" & wait")
+        answer = r"printf 'HTTP/1.1 %s X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n' \$(cat /status)"
+        serve = f'nc -ll -p 80 -e sh -c "read line; {answer}; sleep 1"'
+        self.publish(script=f"trap 'exit 0' TERM; echo 200 >/status; {serve} & wait")
         self.update()
+        # An image that fails from its start never becomes ready.
+        self.swarmctl("exec", f"{self.name}_web.1", "sh", "-c", "echo 500 >/status")
 
         def visited() -> str:
             for _ in range(10):

@@ -75,7 +75,8 @@ class AdvisedCommands(LabCase):
 
     def test_ways_back(self) -> None:
         self.begin(DATABASE)
-        broken = DATABASE | {"command": "postgres --no-such-option", "deploy": {"update_config": {"monitor": "5s"}}}
+        pausing = {"update_config": {"monitor": "5s", "failure_action": "pause"}}
+        broken = DATABASE | {"command": "postgres --no-such-option", "deploy": pausing}
         self.follow(self.changed(db=broken), "stack rollback")
         self.works()
         self.changed(db=broken)

@@ -133,7 +133,8 @@ class RollbacksToACrashingVersion(AppCase):
     def check(self, *command: str) -> None:
         """Both versions crash on a broken file, two seconds after their start."""
         program = shell("test -e /data/broken && sleep 2 && exit 1; sleep 9999")
-        file = self.file(command=program, deploy={"restart_policy": {"delay": "100ms"}})
+        settings = {"restart_policy": {"delay": "100ms"}, "update_config": {"failure_action": "pause"}}
+        file = self.file(command=program, deploy=settings)
         self.deploy(file)
         self.inside("touch", "/data/broken")
         file["services"]["app"]["environment"] = {"V": 2}
