@@ -41,11 +41,13 @@ extension StackPlan {
 }
 
 extension ServiceSpec {
-    /// The sources of binds, and the devices. Viewers see the group's label, so it has none that may be decrypted.
+    /// The sources of binds, and the devices. Viewers see the group's label, so it has none that may be decrypted,
+    /// and no options of volumes.
     fileprivate var neededPaths: Set<String> {
         let decrypted = labels[Self.encryptedLabel] ?? ""
         if decrypted.contains("volumes") || decrypted.contains("devices") { return [] }
-        let paths = task.container.mounts.compactMap(\.dataPath) + task.container.host.devices.map(\.path)
+        let binds: [Mount] = task.container.mounts.filter { $0.boundPath != nil }
+        let paths = binds.compactMap(\.dataPath) + task.container.host.devices.map(\.path)
         return Set(paths.filter { !$0.contains(";") && !$0.contains("{{") })
     }
 }

@@ -1,6 +1,8 @@
 """A task stays with a folder that it has written to, although every node has that path, as after `git clone`."""
 
 import shlex
+import shutil
+import unittest
 from typing import Any
 
 from bound_folders import COUNT, DiskCase
@@ -19,11 +21,16 @@ class CheckoutCase(DiskCase):
             self.on(node, "sh", "-c", f"mkdir -p {self.disk}/{name}; echo 1 >{self.disk}/{name}/settings")
         return service(f"{self.disk}/{name}:/d", *others, script=script, **keys)
 
-    def begin_on_n2(self, **services: dict[str, Any]) -> None:
+    def bound_volume(self, name: str, flags: str = "bind") -> dict[str, Any]:
+        """A volume whose folder has a tracked file on each node."""
+        self.checkout(name)
+        return {"driver_opts": {"type": "none", "o": flags, "device": f"{self.disk}/{name}"}}
+
+    def begin_on_n2(self, volumes: dict[str, Any] | None = None, **services: dict[str, Any]) -> None:
         self.set("n1", "pause")
         self.set("n2", "active")
         share = {"driver_opts": {"type": "none", "o": "bind", "device": str(self.folder / "shared")}}
-        self.deploy({"services": services, "volumes": {"v": {}, "share": share}})
+        self.deploy({"services": services, "volumes": {"v": {}, "share": share} | (volumes or {})})
         self.set("n1", "active")
 
 
@@ -161,6 +168,70 @@ class WrittenFolders(CheckoutCase):
             self.assertEqual((self.places(key), self.starts(key)), (["n1"], 1))
 
 
+class VolumesOfPaths(CheckoutCase):
+    """The `device` of a volume with `o: bind` or `o: loop` holds its task as the source of a bind does."""
+
+    budget_seconds = 120
+
+    def test_a_drain_holds_the_writers_of_local_folders(self) -> None:
+        self.write("shared/log", "")
+        volumes = {key: self.bound_volume(key) for key in ("config", "cache")}
+        volumes |= {"vault": self.bound_volume("vault", "rw,bind"), "logs": self.bound_volume("logs", "rbind")}
+        held = {key: service(f"{key}:/d", script=COUNT) for key in ("vault", "logs")}
+        free = {
+            "config": service("config:/d", script="cat /d/settings"),
+            "cache": service("cache:/d", script=COUNT, **{"x-sticky": False}),
+            "shared": service("share:/d", script=COUNT),
+        }
+        self.begin_on_n2(volumes, **held, **free)
+        self.becomes(lambda: [self.starts(key) for key in held], [1, 1])
+
+        self.addCleanup(self.set, "n2", "active")
+        notice = self.swarmctl("node", "drain", "n2").stderr
+        self.assertEqual({key for key in held | free if f"{self.name}_{key} stops: " in notice}, set(held))
+        self.becomes(lambda: [self.places(key) for key in free], [["n1"]] * 3)
+        for key in held:
+            self.says(key, "on node n1 differs")
+        self.follow_advice("logs")
+        self.copy("vault", "n1")
+        self.becomes(lambda: [self.places(key) for key in held], [["n1"]] * 2)
+        self.becomes(lambda: [self.starts(key) for key in ("vault", "logs", "shared")], [2, 1, 2])
+
+        self.down()
+        self.swarmctl("volume", "rm", f"{self.name}_vault")
+        self.assertEqual(self.holders("vault/log"), ["n1", "n2"])
+
+    def test_a_lost_node_holds_its_writer_unless_the_folder_is_on_a_share(self) -> None:
+        # Like NFS, ramfs is none of the file systems that a node takes for its own disk.
+        for node in self.nodes:
+            self.on(node, "sh", "-c", f"mkdir {self.disk}/nas && mount -t ramfs nas {self.disk}/nas")
+        volumes = {"vault": self.bound_volume("vault"), "uploads": self.bound_volume("nas/uploads")}
+        self.begin_on_n2(volumes, **{key: service(f"{key}:/d", script=COUNT) for key in volumes})
+        self.becomes(lambda: len(self.bed.get("/swarm/volumes/stops", nodes="n2")), 1)
+        self.kill("n2")
+        self.becomes(lambda: self.places("uploads"), ["n1"])
+        self.says("vault", "n2, which is down")
+        self.start("n2")
+        self.becomes(lambda: self.places("vault"), ["n2"])
+
+    @unittest.skipUnless(shutil.which("mkfs.ext4"), "there is no mkfs.ext4: make test-deps")
+    def test_a_task_goes_to_its_disk_image_and_follows_a_copy(self) -> None:
+        image = self.disk / "disk.img"
+        self.on("n2", "mkfs.ext4", "-q", image, "4M")
+        volumes = {"disk": {"driver_opts": {"type": "ext4", "o": "loop", "device": str(image)}}}
+        self.deploy({"services": {"vault": service("disk:/d", script=COUNT)}, "volumes": volumes})
+        tasks = self.bed.get("/tasks", filters={"service": [f"{self.name}_vault"]})
+        self.assertEqual((self.places("vault"), len(tasks)), (["n2"], 1))
+        self.on("n1", "sh", "-c", f"mkfs.ext4 -q {image} 4M && touch -d yesterday {image}")
+
+        self.drain("n2")
+        self.says("vault", "on node n1 differs")
+        self.becomes(lambda: self.on("n2", "losetup", "--associated", image).text, "")
+        self.copy("disk.img", "n1")
+        self.becomes(lambda: self.places("vault"), ["n1"])
+        self.becomes(lambda: self.starts("vault"), 2)
+
+
 class ReplicasWithWrittenFolders(CheckoutCase):
     managers, workers = 1, 2
     budget_seconds = 120
@@ -272,9 +343,11 @@ class WrittenFoldersThroughAnUpgrade(CheckoutCase):
             return self.bed.get(f"/nodes/{node}")["Description"]["Engine"]["EngineVersion"] == "0.9.0"
 
         services = {key: self.checkout(key, "true") for key in ("before", "after", "never")}
-        self.begin_on_n2(**services)
+        services["volume"] = service("bound:/d")
+        self.begin_on_n2({"bound": self.bound_volume("volume")}, **services)
         # A write in the program's first milliseconds can have an earlier change time than the recorded start.
-        self.swarmctl("exec", f"{self.name}_before.1", "sh", "-c", COUNT)
+        for key in ("before", "volume"):
+            self.swarmctl("exec", f"{self.name}_{key}.1", "sh", "-c", COUNT)
         before = ids()
         for node in ("n2", "n1"):
             self.kill(node)
@@ -285,8 +358,8 @@ class WrittenFoldersThroughAnUpgrade(CheckoutCase):
         self.assertEqual(ids(), before)
         self.swarmctl("exec", f"{self.name}_after.1", "sh", "-c", COUNT)
         # The managers store writes only once the format is raised, and n2 has reported again.
-        self.becomes(lambda: len(self.bed.get("/swarm/volumes/stops", nodes="n2")), 2)
+        self.becomes(lambda: len(self.bed.get("/swarm/volumes/stops", nodes="n2")), 3)
         self.drain("n2")
         self.becomes(lambda: self.places("never"), ["n1"])
-        for key in ("before", "after"):
+        for key in ("before", "after", "volume"):
             self.says(key, "on node n1 differs")

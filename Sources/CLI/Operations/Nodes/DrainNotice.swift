@@ -145,17 +145,26 @@ package enum DrainNotice {
     }
 }
 
+extension Docker.Mount {
+    /// See ``ClusterModel/Mount/hostPath``.
+    fileprivate var hostPath: String? {
+        guard let driver = VolumeOptions?.DriverConfig else { return mountType == "bind" ? Source : nil }
+        return VolumeDefinition(driver: driver.Name ?? "", options: driver.Options ?? [:]).hostPath
+    }
+}
+
 extension Docker.Service {
     /// The binds that may have data, unless the service has opted out of staying with them.
     private var dataBinds: [Docker.Mount] {
         guard Spec.Mode?.Replicated != nil, Spec.Labels?[SlotHomes.label] != "false" else { return [] }
         return (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter {
-            $0.mountType == "bind" && WrittenStore.mayHoldData($0.Source ?? "")
+            WrittenStore.mayHoldData($0.hostPath ?? "")
         }
     }
 
     fileprivate var hasOnlyBinds: Bool {
-        let types = (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).map(\.mountType)
+        let mounts: [Docker.Mount] = Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
+        let types: [String?] = mounts.map { $0.hostPath == nil ? $0.mountType : "bind" }
         return types.contains("bind") && !types.contains("volume")
     }
 
@@ -165,10 +174,10 @@ extension Docker.Service {
     fileprivate var unheldFolders: [String] {
         guard Spec.Mode?.Replicated?.Replicas ?? 1 > 1, !isSticky else { return [] }
         let written = dataBinds.filter {
-            $0.ReadOnly != true && $0.Source?.contains(".Node.") != true
+            $0.ReadOnly != true && $0.hostPath?.contains(".Node.") != true
                 && !ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: ($0.Target ?? "").plainPath)
         }
-        return Set(written.compactMap { $0.Source?.plainPath }).sorted()
+        return Set(written.compactMap { $0.hostPath?.plainPath }).sorted()
     }
 
     fileprivate var mayStayWithFolder: Bool {

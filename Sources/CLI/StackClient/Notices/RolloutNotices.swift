@@ -43,8 +43,8 @@ struct RolloutNotices {
     {
         let mayCreate = knownFolders != nil && plan.services.contains { !$0.spec.createdBindTargets.isEmpty }
         let changed = plan.services.map(\.spec).filter { attempted.contains($0.name) }
-        let added = Set(changed.flatMap(\.task.container.mounts).compactMap { $0.dataPath?.plainPath })
-            .subtracting(knownFolders ?? [])
+        let binds: [Mount] = changed.flatMap(\.task.container.mounts).filter { $0.boundPath != nil }
+        let added = Set(binds.compactMap { $0.dataPath?.plainPath }).subtracting(knownFolders ?? [])
         guard mayCreate || !added.isEmpty else { return }
         do {
             let all = try await engine.get(

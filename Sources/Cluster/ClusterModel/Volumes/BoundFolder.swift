@@ -76,6 +76,10 @@ extension Mount {
     /// The source of a bind; nil for other mounts.
     public var boundPath: String? { if case .bind(let path, _, _) = source { path } else { nil } }
 
+    /// The path that a node needs for the mount: the source of a bind, or a volume's ``VolumeDefinition/hostPath``.
+    /// Placement follows this one. Only a ``boundPath`` is ever created, backed up or restored.
+    public var hostPath: String? { boundPath ?? volume?.hostPath }
+
     /// Whether both ends of a bind are named like files.
     public var namesFile: Bool { boundPath?.namesFile == true && target.namesFile }
 

@@ -62,9 +62,9 @@ public struct SharingGroup: Hashable, Sendable {
 }
 
 extension Mount {
-    /// The source of a bind; nil for other mounts, sockets and the system's folders.
+    /// The ``hostPath``, except for sockets and the system's folders.
     public var dataPath: String? {
-        guard case .bind(let path, _, _) = source, WrittenStore.mayHoldData(path) else { return nil }
+        guard let path = hostPath, WrittenStore.mayHoldData(path) else { return nil }
         return path
     }
 }

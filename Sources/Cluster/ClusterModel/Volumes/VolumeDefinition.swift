@@ -17,4 +17,16 @@ public struct VolumeDefinition: Hashable, Sendable {
 
     /// Whether the volume is a plain directory on its node, which needs no mount and no plugin.
     public var isFolder: Bool { driver.isEmpty && options.isEmpty }
+
+    /// The folder, disk image or block device of the node that the `local` driver mounts; nil for other volumes, such
+    /// as those of a file server.
+    public var hostPath: String? {
+        guard driver.isEmpty, let device = options["device"], device.hasPrefix("/") else { return nil }
+        let flags: [Substring] = (options["o"] ?? "").split(separator: ",")
+        let isOfPath: Bool = flags.contains { ["bind", "rbind", "loop"].contains($0) }
+        return isOfPath || Self.diskFileSystems.contains(options["type"] ?? "") ? device : nil
+    }
+
+    /// A node mounts an image with one of these through a loop device, even without the option `loop`.
+    private static let diskFileSystems: Set<String> = ["ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs"]
 }

@@ -12,7 +12,7 @@ extension ClusterTables {
         if lostData.isEmpty { return nil }
         let node = task.nodeID.flatMap { nodes[$0] }
         let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
-        let names = task.spec.container.mounts.compactMap { $0.folderName ?? $0.boundPath?.plainPath }
+        let names = task.spec.container.mounts.compactMap { $0.folderName ?? $0.hostPath?.plainPath }
             .map { task.expanded($0, on: place) }
         let awaited = lostData.first { item in
             let isUser = item.services.contains(task.serviceName)

@@ -68,7 +68,7 @@ public struct DrainForecast {
         let volumes = tables.volumeNames(of: task, on: home)
         let subject = volumes.isEmpty ? "it stays" : "its volumes (\(volumes.joined(separator: ", "))) stay"
         let time =
-            task.spec.container.mounts.contains { !$0.readOnly && $0.boundPath != nil } ? "after the drain, " : ""
+            task.spec.container.mounts.contains { !$0.readOnly && $0.hostPath != nil } ? "after the drain, " : ""
         return "\(subject) on \(home.hostname); \(time)\(tables.wayOn(for: task, from: home))"
     }
 

@@ -211,5 +211,5 @@ extension ClusterTask {
 }
 
 extension TaskSpec {
-    fileprivate var hasBinds: Bool { container.mounts.contains { $0.boundPath != nil } }
+    fileprivate var hasBinds: Bool { container.mounts.contains { $0.hostPath != nil } }
 }

@@ -231,7 +231,7 @@ struct FolderRule {
         let own = spec.labels[ServiceSpec.hookLabel] ?? spec.name
         let writer = specs.first { other in
             guard other.stack == stack, other.name != own, !other.isHook else { return false }
-            let written = other.task.container.mounts.filter { !$0.readOnly }.compactMap(\.boundPath)
+            let written = other.task.container.mounts.filter { !$0.readOnly }.compactMap(\.hostPath)
             return written.contains { folder.starts(with: $0.pathNames) }
         }
         return writer.map { wait(.unwritten(by: $0.name), on: node) }
@@ -408,7 +408,7 @@ struct FolderRule {
         return tables.tasks(on: home).contains { other in
             guard other.status.state == .running else { return false }
             return TaskSlot(of: other) == TaskSlot(of: task)
-                || other.spec.container.mounts.contains { !$0.readOnly && $0.boundPath?.plainPath == original.name }
+                || other.spec.container.mounts.contains { !$0.readOnly && $0.hostPath?.plainPath == original.name }
         }
     }
 

@@ -2,7 +2,7 @@ public import ClusterModel
 import ClusterState
 import Primitives
 
-/// A path that a task needs on its node: the source of a bind, or a device.
+/// A path that a task needs on its node: a mount's ``Mount/hostPath``, or a device.
 public struct PathNeed {
     enum Creation { case never, once, always }
 
@@ -64,18 +64,18 @@ public struct PathNeed {
 extension PathNeed {
     /// Nil for other mounts, and for the API's sockets, which every node has.
     private init?(_ mount: Mount, of container: ContainerSpec, in spec: ServiceSpec) {
-        guard case .bind(let path, _, let createsSource) = mount.source,
-            !["docker.sock", "swarm.sock"].contains(path.pathNames.last ?? "")
-        else { return nil }
+        guard let path = mount.hostPath, !["docker.sock", "swarm.sock"].contains(path.pathNames.last ?? "") else {
+            return nil
+        }
         self.init(source: path.plainPath, target: mount.target.plainPath, expectsFile: mount.expectsFile)
-        if createsSource { creation = .always }
+        if case .bind(_, _, true) = mount.source { creation = .always }
         if path.contains(".Task.ID") || path.contains(".Task.Name") || path.hasSuffix(".sock")
             || path.hasSuffix(".socket") || Self.systemPaths.contains(where: { path.pathNames.starts(with: $0) })
         {
             return
         }
         isCopyable = true
-        if !createsSource, spec.createdBindTargets.contains(target) { creation = .once }
+        if case .bind(_, _, false) = mount.source, spec.createdBindTargets.contains(target) { creation = .once }
         isWritten = !mount.readOnly && (mount.dataPath != nil || path.contains("{{"))
         // The record of a command's folder is that of its service.
         isRecorded = (isWritten || creation == .once) && container.labels[CommandLease.label] == nil
@@ -113,7 +113,7 @@ extension ClusterTask {
         guard let node = nodeID, node == record.binding.node, status.writtenBinds.contains(record.binding.target) else {
             return false
         }
-        let source = spec.container.mounts.first { $0.target.plainPath == record.binding.target }?.boundPath
+        let source = spec.container.mounts.first { $0.target.plainPath == record.binding.target }?.hostPath
         return source.map { PathNeed(source: $0.plainPath).path(for: self, on: node, tables) } == record.name
     }
 

@@ -31,7 +31,8 @@ extension ClusterTables {
         let decided = all.map(\.name) + kitScope.excluded
         let read = services.sorted.flatMap { service in
             service.spec.task.container.mounts.filter {
-                $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
+                $0.readOnly && $0.boundPath != nil
+                    && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
             }.compactMap(\.dataPath)
         }.filter { path in !decided.contains { (path + "/").hasPrefix($0 + "/") } }
         return choiceWarning("these binds are read-only and not backed up", about: read)

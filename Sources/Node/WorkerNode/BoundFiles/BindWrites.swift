@@ -56,6 +56,8 @@ final class BindWrites: Sendable {
         var points: [[String]] = []
         for (mount, id) in zip(mounts, ids) {
             guard !mount.readOnly, let source = mount.dataPath else { continue }
+            // The container sees the file system inside a disk image, and not the one that holds the image.
+            if mount.boundPath == nil, Self.isOnShare(source) { continue }
             let own = table.filter { entry in
                 let above = tops.filter { entry.mountPoint.pathNames.starts(with: $0.mountPoint.pathNames) }
                 let nearest = above.max { $0.mountPoint.count < $1.mountPoint.count }
@@ -122,6 +124,12 @@ final class BindWrites: Sendable {
         writers.withLock { writers in
             writers[task]?.noteWrites { bind in changed.contains { $0.target == bind.target } }
         }
+    }
+
+    private static func isOnShare(_ path: String) -> Bool {
+        guard let id = try? OpenFile.at(path, followsLinks: true).mountID, let table = try? MountInfo.ofProcess("self")
+        else { return false }
+        return table.contains { $0.id == id && BindProbe.shares.contains($0.fileSystem) }
     }
 
     private static func hasChanged(_ path: String, after start: Timestamp) -> Bool {

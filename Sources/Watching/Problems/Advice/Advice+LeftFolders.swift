@@ -29,7 +29,7 @@ extension Advice {
         return groups.compactMap { subject, own -> Advice? in
             let (name, path) = (own[0].service, own[0].name)
             guard let service = tables.service(named: name) else { return nil }
-            let sources = service.spec.task.container.mounts.compactMap(\.boundPath)
+            let sources = service.spec.task.container.mounts.compactMap(\.hostPath)
             guard sources.contains(where: { $0.plainPath == path || $0.contains("{{") }) else { return nil }
             var advice = Advice(
                 kind: .otherFolder, subject: subject, summary: "Service \(name) has moved to another node's \(path)")
