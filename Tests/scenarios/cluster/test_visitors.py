@@ -126,7 +126,7 @@ class WhatVisitorsGetLater(VisitorCase):
         eventually(lambda: self.visit(200))
         self.visit(500, 6)
         self.expect("route-failing")
-        self.site(command="sleep 1d")
+        self.site(command="sleep 1d", deploy={"update_config": {"order": "stop-first"}})
         self.expect()
         self.on("n1", "curl", "-sm", 15, "-H", f"Host: {self.name}.test", "http://127.0.0.1", must_succeed=False)
         self.assertEqual(self.own(), [])
