@@ -148,6 +148,8 @@ class SuspendedByATask(SmallDiskCase):
         self.swarmctl(*advice()[0].split())
         self.expect_resumed()
         self.swarmctl("service", "rm", self.name)
+        # A replacement may still be starting.
+        self.becomes(lambda: len(self.bed.get("/tasks")), 1)
         self.becomes(lambda: self.running("n1"), self.before["n1"])
 
 
