@@ -32,7 +32,10 @@ public enum EngineLimits {
     package static let demotionWait = Duration.seconds(10)
     /// Timeout for a promoted node to pass the test of its advertised address.
     package static let promotionTimeout = Duration.seconds(15)
-    package static let demotionPollInterval = Duration.milliseconds(100)
+    /// Timeout for a removed ingress network to lose its tasks before another one is created.
+    package static let ingressRemovalWait = Duration.seconds(20)
+    /// The pause between two reads of a request that waits for the cluster state.
+    package static let statePollInterval = Duration.milliseconds(100)
     /// Objects that the error for an ambiguous name or ID lists.
     package static let listedMatches = 10
     /// Maximum size of a JSON request body.

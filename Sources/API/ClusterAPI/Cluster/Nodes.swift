@@ -39,11 +39,7 @@ extension ClusterModel.Node: UpdatableKind {
         func waiting(in tables: ClusterTables) -> Self? {
             tables.nodes[former.id].flatMap { $0.spec == spec && $0.manager == nil ? $0 : nil }
         }
-        let deadline = ContinuousClock.now + EngineLimits.promotionTimeout
-        while ContinuousClock.now < deadline {
-            if waiting(in: try await api.managerTables()) == nil { return }
-            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
-        }
+        if try await api.wait(atMost: EngineLimits.promotionTimeout, until: { waiting(in: $0) == nil }) { return }
         let undone = try await api.write { tables in
             guard var node = waiting(in: tables) else { return [] }
             node.spec = former.spec
@@ -100,12 +96,9 @@ extension ClusterModel.Node: UpdatableKind {
 
     /// If the node is being demoted, waits until it has left Raft, or until `demotionWait` has passed.
     private static func waitUntilOutOfRaft(_ name: String, _ api: ClusterAPI) async throws {
-        let clock = ContinuousClock()
-        let deadline = clock.now + EngineLimits.demotionWait
-        while clock.now < deadline {
-            let node = try Lookup.node(name, in: try await api.managerTables())
-            guard node.spec.role == .worker, node.manager != nil else { return }
-            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
+        try await api.wait(atMost: EngineLimits.demotionWait) { tables in
+            let node = try Lookup.node(name, in: tables)
+            return node.spec.role != .worker || node.manager == nil
         }
     }
 

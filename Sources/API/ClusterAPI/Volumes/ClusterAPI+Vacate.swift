@@ -18,9 +18,6 @@ extension ClusterAPI {
             guard let moving = VolumeMoves.vacate(node.id, in: tables, now: cluster.now()) else { return [] }
             return [.update(.cluster(moving), bySpec: false)]
         }
-        let deadline = ContinuousClock.now + Self.vacatingTimeout
-        while ContinuousClock.now < deadline, try await managerTables().isVacating(node.id) {
-            try await Clock.sleep(for: EngineLimits.demotionPollInterval)
-        }
+        try await wait(atMost: Self.vacatingTimeout) { !$0.isVacating(node.id) }
     }
 }

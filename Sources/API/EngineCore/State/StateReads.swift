@@ -17,6 +17,19 @@ extension EnginePart {
         return tables
     }
 
+    /// Waits until the cluster state meets `condition`, or until `limit` has passed.
+    ///
+    /// - Returns: whether the condition is met.
+    @discardableResult
+    package func wait(atMost limit: Duration, until condition: (ClusterTables) throws -> Bool) async throws -> Bool {
+        let deadline: ContinuousClock.Instant = .now + limit
+        while ContinuousClock.now < deadline {
+            if try condition(try await managerTables()) { return true }
+            try await Clock.sleep(for: EngineLimits.statePollInterval)
+        }
+        return false
+    }
+
     /// Reads the cluster state with a short timeout, for requests that must not hang while the managers have no leader.
     package func tablesWithTimeout() async throws -> ClusterTables {
         try await withTimeout(EngineLimits.infoWait) { [cluster] in

@@ -52,6 +52,11 @@ extension NodeAPI {
             throw Failure(
                 .alreadyExists, "network with name \(spec.name) already exists on this node (\(local.Driver))")
         }
+        if spec.isIngress {
+            try await wait(atMost: EngineLimits.ingressRemovalWait) { tables in
+                !tables.networks.sorted.contains { $0.spec.isIngress && $0.isRemoved }
+            }
+        }
         let network = ClusterModel.Network(id: NetworkID(value: id), spec: spec)
         let facts = spec.subnet == nil ? nil : await node.facts()
         try await write { tables in
