@@ -71,8 +71,10 @@ extension ClusterTables {
         }
         if spec.isSticky, hasNoVolumes(task, on: home) {
             if needs.isEmpty { return "with the label \(SlotHomes.label)=false it starts elsewhere" }
-            guard home.status.state == .ready else { return "\(release) starts it on the files of another node" }
-            let copied = needs.contains(where: \.isWritten) ? needs.filter(\.isWritten) : needs
+            let copied = needs.contains(where: \.isWritten) ? needs.filter(\.isWritten) : needs.filter(\.isCopyable)
+            guard home.status.state == .ready, !copied.isEmpty else {
+                return "\(release) starts it on the files of another node"
+            }
             return "\(copy(copied.map(path))), and then \(release) starts it there" + note(besides: copied)
         }
         let held = needs.filter { need in
