@@ -1,7 +1,9 @@
 """Scenarios that read and write the volumes on the nodes of a lab."""
 
 import shutil
+import time
 import unittest
+from pathlib import Path
 from typing import Any
 
 from .case import IMAGE
@@ -10,6 +12,8 @@ from .disks import VOLUMES, replace_disk
 from .hosts import HostCase, Task
 
 needs_restic = unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
+# As in BackupLimits.swift.
+QUIET_FILES, QUIET_SECONDS = 10_000, 10
 COUNTER = (
     "trap exit TERM; i=$$(tail -n 1 /data/rows 2>/dev/null || echo 0); "
     "while :; do i=$$((i+1)); echo $$i >>/log/rows; echo $$i >>/data/rows; usleep 10000; done"
@@ -45,6 +49,15 @@ class VolumeCase(HostCase):
             return listing
 
         return str(eventually(check))
+
+    def require_visible_writes(self) -> None:
+        if self.script("n1", f"stat --file-system --format=%T {VOLUMES}") not in ("ext2/ext3", "xfs", "btrfs"):
+            self.skipTest("the lab's file system may hide writes through mappings")
+
+    def await_quiet(self, data: Path) -> None:
+        """Waits until a backup may read the volume in place. Its file `mark` has changed last."""
+        last = max(path.stat().st_ctime for path in (data, data / "mark"))
+        self.until("the volume is quiet", lambda: time.time() > last + QUIET_SECONDS)
 
     def limit_volumes(self, node: str, mebibytes: int) -> None:
         """Restarts a node's swarmd with a small disk for its volumes."""

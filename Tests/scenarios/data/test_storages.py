@@ -4,9 +4,11 @@ import json
 import os
 import shutil
 import unittest
+from pathlib import Path
 
 from harness import IMAGE, LabCase, Result, eventually, slow
 from harness.storages import ACCESS, Storages
+from harness.volumes import QUIET_FILES, VolumeCase
 
 RESTIC = os.environ.get("TEST_RESTIC") or shutil.which("restic")
 REFUSAL = "forbids deletion"
@@ -71,6 +73,30 @@ class EveryStorage(StorageCase):
                 rows = self.swarmctl("run", "--rm", "-v", f"{self.name}:/data", IMAGE, "cat", "/data/rows")
                 self.assertEqual(rows.text, kind)
                 self.swarmctl("volume", "repository", "check", self.location)
+
+
+@slow
+class QuietVolumes(StorageCase, VolumeCase):
+    budget_seconds = 120
+
+    def test_a_first_refusal_to_delete_leaves_one_consistent_backup(self) -> None:
+        self.require_visible_writes()
+        self.begin("rest")
+        self.protect("snapshots", "index", "data")
+        self.swarmctl("run", "--detach", "--init", "--volume=many:/data", IMAGE, "sleep", "1000")
+        data = Path(self.lab.folder, "n1/lib/volumes/many/_data")
+        for number in range(QUIET_FILES):
+            (data / str(number)).touch()
+        self.write_mark("n1", "many", "saved")
+        self.await_volume_list("many")
+        self.await_quiet(data)
+        saved = self.swarmctl("volume", "backup", "many")
+        self.assertEqual(saved.stderr, "")
+        listed = self.swarmctl("volume", "ls", "--backups", "--format", "{{.ID}} {{.Kind}}").text
+        self.assertEqual(listed, f"{saved.text.split()[-1]} manual")
+        self.assertEqual(len(self.snapshots()), 2, "only the tentative snapshot stays with the backup")
+        self.swarmctl("volume", "restore", "--as", "again", "many")
+        self.assertEqual(self.mark("n1", "again"), "saved")
 
 
 @slow

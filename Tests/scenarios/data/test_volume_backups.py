@@ -6,7 +6,6 @@ import mmap
 import os
 import re
 import shutil
-import time
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +13,7 @@ from pathlib import Path
 from harness import IMAGE, PYTHON, ROOT, TIMEOUT_SECONDS, eventually, slow
 from harness.disks import VOLUMES
 from harness.hosts import Background
-from harness.volumes import VolumeCase, data_of, needs_restic
+from harness.volumes import QUIET_FILES, VolumeCase, data_of, needs_restic
 
 MOTO = ROOT / ".build/moto"
 SSHD = "/usr/sbin/sshd"
@@ -36,12 +35,16 @@ cat /sys/fs/cgroup/unified$unified || cat /sys/fs/cgroup$unified ||
     cat /sys/fs/cgroup/freezer$(sed -n 's/.*:freezer://p' $groups)/freezer.state
 """
 THAW_SECONDS = 10
-# As in BackupLimits.swift.
-QUIET_FILES, QUIET_SECONDS = 10_000, 10
 # Delays a node's backups until the file `go` exists.
 WAITING_RESTIC = """#!/bin/sh
 case " $* " in *" backup "*) touch {folder}/began; until [ -e {folder}/go ]; do sleep 0.1; done ;; esac
 exec {folder}/restic "$@"
+"""
+# Does not end after it has written a node's first snapshot.
+LINGERING_RESTIC = """#!/bin/sh
+case " $* " in *" backup "*) ;; *) exec {folder}/restic "$@" ;; esac
+[ -e {folder}/saved ] && exec {folder}/restic "$@"
+{folder}/restic "$@" && touch {folder}/saved && exec sleep 999
 """
 
 
@@ -167,22 +170,25 @@ class VolumeBackups(VolumeBackupCase):
 class QuietBackups(VolumeBackupCase):
     """A running container mounts a volume of many files, and writes nothing."""
 
-    budget_seconds, is_story = 120, True
+    budget_seconds, is_story = 180, True
 
     def setUp(self) -> None:
-        if self.script("n1", f"stat --file-system --format=%T {VOLUMES}") not in ("ext2/ext3", "xfs", "btrfs"):
-            self.skipTest("the lab's file system may hide writes through mappings")
+        self.require_visible_writes()
         self.repository, self.data = self.bed.work / "repository", Path(self.lab.folder, "n1/lib/volumes/many/_data")
         self.restic = f"{PASSWORD} restic --no-cache -r {self.repository}"
-
-    def await_quiet(self) -> None:
-        last = max(path.stat().st_ctime for path in (self.data, self.data / "mark"))
-        self.until("the volume is quiet", lambda: time.time() > last + QUIET_SECONDS)
 
     def read_in_place(self) -> list[bool]:
         """For each backup, whether restic has read the volume itself."""
         snapshots = json.loads(self.script("n1", f"{self.restic} snapshots --json"))
         return [snapshot["paths"] == [data_of("many")] for snapshot in snapshots]
+
+    def wrap_restic(self, script: str) -> None:
+        restic = str(shutil.which("restic"))
+        shutil.copy(restic, self.folder)
+        wrapper = self.write("wrapper", script.format(folder=self.folder))
+        wrapper.chmod(0o755)
+        self.on("n1", "mount", "--bind", wrapper, restic)
+        self.addCleanup(self.on, "n1", "umount", "--lazy", restic)
 
     def test_a_quiet_volume_is_saved_without_a_copy(self) -> None:
         self.script("n1", f"{PASSWORD} swarmctl volume repository add {self.repository}")
@@ -191,22 +197,17 @@ class QuietBackups(VolumeBackupCase):
             (self.data / str(number)).touch()
         (self.data / "mark").write_text("aaaa")
         self.await_volume_list("many")
-        self.await_quiet()
+        self.await_quiet(self.data)
         saved = self.swarmctl("volume", "backup", "many").text
         self.assertEqual(self.backups("{{.Kind}}"), ["manual"])
         self.assertEqual(self.read_in_place(), [True])
         self.assertEqual(self.script("n1", f"{self.restic} dump {saved.split()[-1]} _data/mark"), "aaaa")
 
     def test_a_write_to_a_dirty_page_makes_the_backup_start_again_with_a_copy(self) -> None:
-        restic = str(shutil.which("restic"))
-        shutil.copy(restic, self.folder)
-        wrapper = self.write("waiting", WAITING_RESTIC.format(folder=self.folder))
-        wrapper.chmod(0o755)
-        self.on("n1", "mount", "--bind", wrapper, restic)
-        self.addCleanup(self.on, "n1", "umount", "--lazy", restic)
+        self.wrap_restic(WAITING_RESTIC)
         with (self.data / "mark").open("r+b") as file, mmap.mmap(file.fileno(), 0) as page:
             page[:] = b"bbbb"
-            self.await_quiet()
+            self.await_quiet(self.data)
             client = self.spawn(self.command("swarmctl", "volume", "backup", "many"))
             self.becomes((self.folder / "began").exists, True)
             page[:] = b"cccc"
@@ -215,6 +216,23 @@ class QuietBackups(VolumeBackupCase):
         self.assertEqual(self.backups("{{.Kind}}"), ["manual", "manual"])
         self.assertEqual(self.read_in_place(), [True, False])
         self.assertEqual(self.script("n1", f"{self.restic} dump latest _data/mark"), "cccc")
+
+    def test_a_crash_before_the_verification_leaves_no_backup_and_the_next_one_cleans_up(self) -> None:
+        self.wrap_restic(LINGERING_RESTIC)
+        (self.data / "mark").write_text("dddd")
+        self.await_quiet(self.data)
+        self.spawn(self.command("swarmctl", "volume", "backup", "many"))
+        self.becomes((self.folder / "saved").exists, True, seconds=self.budget_seconds)
+        self.kill("n1")
+        self.start("n1")
+        self.await_volume_list("many")
+        self.assertEqual(self.read_in_place(), [True, False, True])
+        self.assertEqual(self.backups("{{.Kind}}"), ["manual", "manual"])
+        # Version 0.9.0 finds backups by this tag too.
+        self.assertEqual(self.script("n1", f"{self.restic} dump --tag volume=many latest _data/mark"), "cccc")
+        self.swarmctl("volume", "backup", "many")
+        self.assertEqual(self.backups("{{.Kind}}"), ["manual"] * 3)
+        self.assertEqual(len(self.read_in_place()), 3)
 
     def test_an_unused_volume_trusts_no_file_of_a_live_backup(self) -> None:
         self.swarmctl("volume", "create", "mapped")
@@ -364,6 +382,7 @@ class BackupFaults(VolumeBackupCase):
         self.await_writing(THAW_SECONDS)
         self.start("n1")
         self.await_volume_list("db.1")
+        self.assertNotIn("manual, live", self.kinds(), "the first pass is no backup")
         self.assertNotIn("live", self.swarmctl("volume", "backup", "data").stdout)
 
     def test_an_exceeded_freeze_limit_leaves_a_live_backup_and_says_what_to_do(self) -> None:
