@@ -144,9 +144,9 @@ public struct ResticSnapshot: Hashable, Sendable {
     /// The snapshot's id before its tags were changed.
     var original: String?
 
-    /// Whether an interrupted backup has left this snapshot, given that `host` runs no backup now.
-    public func isAbandoned(seenFrom host: String, now: Timestamp) -> Bool {
-        tags.isTentative && (self.host == host || time + ResticLimits.tentativeLifetime < now)
+    /// Whether an interrupted backup has left this snapshot, given that `node` runs no backup now.
+    public func isAbandoned(seenFrom node: NodeID, now: Timestamp) -> Bool {
+        tags.isTentative && (tags.node == node || time + ResticLimits.tentativeLifetime < now)
     }
 }
 

@@ -58,9 +58,10 @@ struct BackupRun: Sendable {
         for member in [order] + companions {
             do {
                 var source = try await BackupSource(
-                    member, restic: try restic(member.repository), volumes: tasks.volumes, hostname: hostname)
+                    member, restic: try restic(member.repository), volumes: tasks.volumes, node: node,
+                    hostname: hostname)
                 if let warning = try await runBefore(source) { warnings.append(warning) }
-                (source.pass.tags.isScheduled, source.pass.tags.node) = (isScheduled, node)
+                source.pass.tags.isScheduled = isScheduled
                 source.pass.tags.moment = moment
                 source.pass.tags.companions = ([order] + companions).map(\.volume).filter { $0 != member.volume }
                 source = await measured(source)
@@ -267,8 +268,19 @@ struct BackupRun: Sendable {
 
     /// Reads the files while containers run, and then the changed ones while they are frozen.
     private func saveInPlace(_ sources: [BackupSource]) async throws -> Saved {
-        var first = try await read(sources, isLive: true, isTentative: true)
-        if await !hasChanged(sources, since: first.time), try await confirm(&first, of: sources) { return first }
+        do {
+            var first: Saved = try await read(sources, isLive: true, isTentative: true)
+            if await !hasChanged(sources, since: first.time), try await confirm(&first, of: sources) { return first }
+            return try await replace(first, of: sources)
+        } catch {
+            // A part of the volumes may already have a backup, which lacks its companions.
+            await discardAll(of: sources)
+            throw error
+        }
+    }
+
+    /// Reads the files that have changed since the first pass, and discards that pass.
+    private func replace(_ first: Saved, of sources: [BackupSource]) async throws -> Saved {
         var second = sources
         for index in second.indices {
             (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true)
@@ -276,10 +288,9 @@ struct BackupRun: Sendable {
         var saved: Saved
         do {
             saved = try await frozen(sources) { [second] in try await read(second) }
-        } catch {
+        } catch let excess as FreezeExcess {
             // restic may have finished some volumes, also between the thaw and its cancellation.
-            await discardAll(of: sources, except: error is FreezeExcess ? first.ids : [])
-            guard let excess = error as? FreezeExcess else { throw error }
+            await discardAll(of: sources, except: first.ids)
             // Unlike a change of the first pass's tags, another pass needs neither an exclusive lock nor a deletion.
             for index in second.indices { second[index].pass.isUrgent = false }
             saved = try await read(second, isLive: true)

@@ -27,7 +27,7 @@ struct BackupSource: Sendable {
     /// The directory that restic reads.
     var files: String { pass.mounted?.folderPath ?? "\(pass.folder)/\(Restic.dataFolder)" }
 
-    init(_ order: BackupOrder, restic: Restic, volumes: NodeVolumes, hostname: String) async throws {
+    init(_ order: BackupOrder, restic: Restic, volumes: NodeVolumes, node: NodeID, hostname: String) async throws {
         let (name, folders) = (order.volume, volumes.folders)
         guard let policy = try BackupPolicy(labels: order.labels) else {
             throw Failure(.invalidArgument, "the order to back up \(name) names no repository")
@@ -55,10 +55,10 @@ struct BackupSource: Sendable {
             tags = SnapshotTags(volume: name, labels: volume.definition.labels, created: volume.backupIdentity)
             tags.identity = volumes.data(of: name)?.identity
         }
-        tags.isOfKit = order.isOfKit
+        (tags.isOfKit, tags.node) = (order.isOfKit, node)
         if !order.incarnation.isEmpty { tags.incarnation = order.incarnation }
         let (earlier, tentative) = try await restic.allSnapshots(of: name)
-        for leftover in tentative where leftover.isAbandoned(seenFrom: hostname, now: Clock.wallTime) {
+        for leftover in tentative where leftover.isAbandoned(seenFrom: node, now: Clock.wallTime) {
             // After a failure, the next backup tries again.
             try? await restic.forget(leftover.id)
         }

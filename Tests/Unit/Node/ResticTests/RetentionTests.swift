@@ -106,15 +106,18 @@ import Testing
         #expect(listing.tentative.map(\.id) == ["2026-03-02T03"])
     }
 
-    @Test func anotherHostsTentativeSnapshotIsAbandonedOnlyWhenItIsOld() {
+    @Test func anotherNodesTentativeSnapshotIsAbandonedOnlyWhenItIsOld() {
         var snapshot: ResticSnapshot = .init(id: "a", time: .zero, host: "n1", tags: SnapshotTags(volume: "data"))
+        let own: NodeID = NodeID(value: 1)
+        let other: NodeID = NodeID(value: 2)
+        snapshot.tags.node = own
         let last: Timestamp = Timestamp.zero + ResticLimits.tentativeLifetime
         let later: Timestamp = last + Duration.seconds(1)
-        #expect(!snapshot.isAbandoned(seenFrom: "n1", now: later))
+        #expect(!snapshot.isAbandoned(seenFrom: own, now: later))
         snapshot.tags.isTentative = true
-        #expect(snapshot.isAbandoned(seenFrom: "n1", now: last))
-        #expect(!snapshot.isAbandoned(seenFrom: "n2", now: last))
-        #expect(snapshot.isAbandoned(seenFrom: "n2", now: later))
+        #expect(snapshot.isAbandoned(seenFrom: own, now: last))
+        #expect(!snapshot.isAbandoned(seenFrom: other, now: last))
+        #expect(snapshot.isAbandoned(seenFrom: other, now: later))
     }
 
     @Test func aDiscardedBackupIsNotCountedAndItsMarkerOutlivesIt() throws {
