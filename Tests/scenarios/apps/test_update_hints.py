@@ -108,8 +108,10 @@ class HintsAndBackups(HintCase):
 
         self.swarmctl("kit", "create", self.folder / "kit", "--to", self.folder / "backups", RESTIC_PASSWORD="secret")
         self.assertEqual(self.advice(), [])
-        media = self.folder.parent / "media"
+        media, films = self.folder.parent / "media", self.folder.parent / "films"
         media.mkdir()
-        binds = ["c:/data", "./uploads:/uploads", f"{media}:/media"]
+        films.mkdir()
+        volumes = dict.fromkeys("abc") | {"films": {"driver_opts": {"type": "none", "o": "bind", "device": str(films)}}}
+        binds = ["c:/data", "./uploads:/uploads", f"{media}:/media", "films:/films"]
         services["c"] = {"image": IMAGE, "init": True, "command": "sleep 1d", "volumes": binds}
-        self.assertEqual(self.unsaved(self.roll_out(services, volumes=dict.fromkeys("abc"), **top)), [str(media)])
+        self.assertEqual(self.unsaved(self.roll_out(services, volumes=volumes, **top)), [f"volume {self.name}_films"])

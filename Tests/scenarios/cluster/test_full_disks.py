@@ -106,7 +106,7 @@ class FilledInOtherWays(FilledCase):
         self.write_in(1, "truncate -s 1G /tmp/sparse; head -c 1000000 /dev/zero >/tmp/small")
         self.addCleanup(self.on, "n1", "rm", FILLER)
         self.on("n1", "sh", "-c", f"! cat /dev/zero >{FILLER}")
-        self.fails_with("the old task runs on", self.swarmctl, "service", "update", "--force", f"{self.name}_video")
+        self.fails_with("no space left", self.swarmctl, "service", "update", "--force", f"{self.name}_video")
         self.assertEqual([task["ID"] for task in self.tasks(f"{self.name}_video")], [before["ID"]])
 
     def test_a_live_volume_is_named_and_its_removal_is_not_advised(self) -> None:
