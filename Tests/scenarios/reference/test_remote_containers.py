@@ -140,6 +140,19 @@ class RemoteContainers(ContainerCase):
                 self.exits_with(1, "/nothing", cli, "cp", "files.1:/nothing", ".")
                 self.exits_with(1, "read-only", cli, "cp", much, "files.1:/fixed/")
 
+    def test_names_that_are_not_utf8_keep_their_bytes(self) -> None:
+        self.create_remote("names", "exec sleep 1000")
+        names = r"a=$(printf 'caf\350') b=$(printf 'caf\351')"
+        files = "mkdir -p /tmp/s/$a; cd /tmp/s; echo 1 >$a/$a; ln $a/$a $b; ln -s $b link; echo 2 >café"
+        self.swarmctl("exec", "names.1", "sh", "-c", f"{names}; {files}")
+        self.swarmctl("cp", "names.1:/tmp/s", "é")
+        copy = os.fsencode(self.folder / "é")
+        self.assertEqual(sorted(os.listdir(copy)), ["café".encode(), b"caf\xe8", b"caf\xe9", b"link"])
+        self.assertEqual(os.readlink(copy + b"/link"), b"caf\xe9")
+        self.assertTrue(os.path.samefile(copy + b"/link", copy + b"/caf\xe8/caf\xe8"))
+        self.exits_with(1, "is not UTF-8", self.swarmctl, "cp", "é", "names.1:/tmp/")
+        self.exits_with(1, "is not UTF-8", self.swarmctl, "cp", "é/link", "names.1:/tmp/")
+
     def test_log_ends_with_its_task(self) -> None:
         options = ("--restart-condition=none", "--detach", f"--mount=type=bind,src={self.folder},dst=/stop")
         for client in CLIENTS:

@@ -1,4 +1,3 @@
-import Archives
 import AsyncHTTPClient
 import CommandSupport
 import DockerSchema
@@ -78,10 +77,9 @@ struct BuildOutput: Hashable {
             try File.createFolders(destination, mode: 0o777)
         } catch { throw CommandFailure("cannot create \(destination): \(error)") }
         var extraction = try TreeExtraction(folder: destination, name: "", hasRootName: false)
-        var reader = TarReader()
-        for try await piece in body { for part in try reader.add(piece) { try extraction.add(part) } }
+        for try await piece in body { try extraction.add(piece) }
         try extraction.finish()
-        guard reader.isComplete else {
+        guard extraction.isComplete else {
             throw CommandFailure("the connection to the daemon was lost: some files are missing in \(destination)")
         }
     }

@@ -51,7 +51,11 @@ package struct LocalArchive: AsyncSequence, Sendable {
 
         private func entry(_ path: String, _ name: String) throws -> TarEntry {
             var status = stat()
-            guard lstat(path, &status) == 0 else { throw LocalArchive.failure("read", path) }
+            guard lstat(path, &status) == 0 else {
+                let failure: CommandFailure = LocalArchive.failure("read", path)
+                try LocalArchive.checkIsText(name, of: path)
+                throw failure
+            }
             var entry = TarEntry(path: name, kind: .file)
             switch status.st_mode & S_IFMT {
             case S_IFREG:
@@ -59,7 +63,9 @@ package struct LocalArchive: AsyncSequence, Sendable {
                 entry.attributes = try LocalArchive.attributes(of: path)
             case S_IFDIR: entry.kind = .folder
             case S_IFLNK:
-                entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: path))
+                let target: String = try FileManager.default.destinationOfSymbolicLink(atPath: path)
+                try LocalArchive.checkIsText(target, of: path)
+                entry.kind = .link(to: target)
             default: throw CommandFailure("cannot copy \(path): it is neither a file, folder nor link")
             }
             if entry.kind == .folder { entry.path += "/" }
@@ -69,6 +75,14 @@ package struct LocalArchive: AsyncSequence, Sendable {
             entry.modified = Int64(status.st_mtim.tv_sec)
             return entry
         }
+    }
+
+    /// Refuses a name in which Foundation has replaced bytes.
+    private static func checkIsText(_ name: String, of path: String) throws {
+        guard name.unicodeScalars.contains("\u{FFFD}") else { return }
+        throw CommandFailure(
+            "cannot copy \(path): its name or its link's target is not UTF-8. Rename it, or pipe a tar archive into "
+                + "`swarmctl cp - CONTAINER:PATH`")
     }
 
     package static func attributes(of path: String) throws -> [String: [UInt8]] {

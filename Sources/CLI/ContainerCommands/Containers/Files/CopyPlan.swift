@@ -1,4 +1,3 @@
-import Archives
 package import AsyncHTTPClient
 import Glibc
 import Operations
@@ -67,12 +66,11 @@ extension CopyPlan {
             source: source, isFolder: isFolder, destination: target,
             existing: !exists ? .nothing : here.st_mode & S_IFMT == S_IFDIR ? .folder : .file)
         var extraction = try TreeExtraction(folder: plan.folder, name: plan.name, hasRootName: hasRootName)
-        var reader = TarReader()
         do {
-            for try await piece in archive { for part in try reader.add(piece) { try extraction.add(part) } }
+            for try await piece in archive { try extraction.add(piece) }
         } catch  where Disconnection(error) != nil { throw Download.brokenOff("the copy in \(target)", error) }
         try extraction.finish()
-        guard reader.isComplete else {
+        guard extraction.isComplete else {
             throw CommandFailure("the connection to the daemon was lost: some files were not copied")
         }
         return extraction.writtenBytes

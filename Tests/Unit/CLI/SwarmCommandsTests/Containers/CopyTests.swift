@@ -44,10 +44,12 @@ import Testing
         try await body(folder)
     }
 
-    private func extract(_ parts: [TarReader.Part], to folder: String, name: String) throws {
+    private func extract(_ pieces: [ByteBuffer], to folder: String, name: String) throws {
         var extraction = try TreeExtraction(folder: folder, name: name, hasRootName: true)
-        for part in parts { try extraction.add(part) }
+        for piece in pieces { try extraction.add(piece) }
         try extraction.finish()
+        let isComplete = extraction.isComplete
+        #expect(isComplete)
     }
 
     @Test func aDirectoryTreeRoundTripsThroughTar() async throws {
@@ -60,16 +62,14 @@ import Testing
             chmod("\(folder)/in/empty", 0o640)
             symlink("sub/\(long)", "\(folder)/in/link")
             chmod("\(folder)/in/sub", 0o555)
-            var reader = TarReader()
-            var parts: [TarReader.Part] = []
+            var parts: [ByteBuffer] = []
             for try await piece in LocalArchive(path: "\(folder)/in", name: "in") {
                 // Split the stream at positions that are not block boundaries.
                 var piece = piece
                 while let part = piece.readSlice(length: min(333, piece.readableBytes)), part.readableBytes > 0 {
-                    parts += try reader.add(part)
+                    parts.append(part)
                 }
             }
-            #expect(reader.isComplete)
             try extract(parts, to: folder, name: "out")
             #expect(FileManager.default.contents(atPath: "\(folder)/out/sub/\(long)") == content)
             #expect(FileManager.default.contents(atPath: "\(folder)/out/link") == content)
@@ -112,8 +112,8 @@ import Testing
                 LocalArchive(path: "\(folder)/in", name: "in"), PrefacedArchive(line: [], archive: context),
             ]
             for (number, archive) in archives.enumerated() {
-                var (reader, parts) = (TarReader(), [TarReader.Part]())
-                for try await piece in archive { parts += try reader.add(piece) }
+                var parts: [ByteBuffer] = []
+                for try await piece in archive { parts.append(piece) }
                 try extract(parts, to: folder, name: "out\(number)")
                 #expect(try PortableAttributes.content(ofFile: "\(folder)/out\(number)/ping") == attributes)
                 #expect(try PortableAttributes.content(ofFile: "\(folder)/out\(number)/plain").isEmpty)
@@ -135,16 +135,15 @@ import Testing
     @Test func noEntryLeadsOutOfItsFolder() async throws {
         try await withFolder { folder in
             try FileManager.default.createDirectory(atPath: "\(folder)/to", withIntermediateDirectories: true)
-            var file = TarEntry(path: "x/out/file", kind: .file)
-            file.sizeBytes = 1
-            let parts: [TarReader.Part] = [
-                .entry(TarEntry(path: "x/out", kind: .link(to: "../.."))), .entry(file),
-                .content(ByteBuffer(string: "a")),
-                .entry(TarEntry(path: "x/../../up", kind: .folder)),
-                .entry(TarEntry(path: "x/abs", kind: .link(to: folder))),
-                .entry(TarEntry(path: "x/abs/new", kind: .folder)),
+            let entries = [
+                TarEntry(path: "x/out", kind: .link(to: "../..")), TarEntry(path: "x/out/file", kind: .file),
+                TarEntry(path: "x/../../up", kind: .folder), TarEntry(path: "x/abs", kind: .link(to: folder)),
+                TarEntry(path: "x/abs/new", kind: .folder),
             ]
-            try extract(parts, to: "\(folder)/to", name: "x")
+            let archive = ByteBuffer(bytes: entries.flatMap(\.header) + TarEntry.end)
+            // The last link leads nowhere inside the folder.
+            #expect(throws: CommandFailure.self) { try extract([archive], to: "\(folder)/to", name: "x") }
+            #expect(FileManager.default.fileExists(atPath: "\(folder)/to/file"))
             #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["to"])
         }
     }
