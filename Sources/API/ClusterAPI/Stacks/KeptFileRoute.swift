@@ -112,6 +112,9 @@ extension ClusterAPI {
             return nil
         }
         if !caller.isAdministrator { written.isUntrusted = true }
+        // Outside of the write: for a large stack this takes longer than the client's interval between two renewals.
+        let confinement = Confinement(of: deployment.stack, in: try await managerTables())
+        let policy: StackPolicy? = needs(of: written, deploying: specs, confinement)
         var files: FilesReference?
         try await write { tables in
             files = nil
@@ -119,7 +122,7 @@ extension ClusterAPI {
             guard known != nil || hasRoom(for: written, in: tables) else { return [] }
             var reference = FilesReference(id: known?.id ?? freshRevisionID())
             reference.author = caller.author.name
-            reference.needs = needs(of: written, deploying: specs, Confinement(of: deployment.stack, in: tables))
+            reference.needs = policy
             files = reference
             guard known == nil else { return [] }
             var holder = try tables.deployment(deployment.id.description, ofStack: deployment.stack)
