@@ -99,8 +99,8 @@ class CopyCase(RecoveryCase):
 
 @slow
 class StagingWithProductionsFile(CopyCase):
-    def starts_empty(self, files: str = "copy", **keys: Any) -> None:
-        result = self.deploy_copy(**keys)
+    def starts_empty(self, files: str = "copy", *, deploy: dict[str, Any], **keys: Any) -> None:
+        result = self.deploy_copy(deploy=deploy | EMPTY, **keys)
         self.assertEqual(result.status, 0, result.output)
         self.assertRegex(result.output, "has its backup .*: it starts empty")
         if files:
