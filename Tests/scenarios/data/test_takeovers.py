@@ -64,7 +64,7 @@ class CopyOnTheOnlyManager(TakeoverCase):
         self.protect("n2", "n1")
         self.allow("n3")
         eventually(lambda: self.await_copy("n3"), 240)
-        self.becomes(lambda: self.name in self.on("n1", "ls", VOLUMES).text, False)
+        self.becomes(lambda: self.name in self.on("n1", "ls", VOLUMES).text.split(), False)
         self.assert_runs("n2", 3)
         self.switch_off("n1")
         self.assert_outlasts(["n1"], "n2", LEASE_SECONDS)
