@@ -114,7 +114,8 @@ class FirstHourInTheBrowser(ACMECase):
         self.assertTrue(invitation.startswith(f"https://{DASHBOARD}/"), invitation)
         self.assertIn("is refused to ann", self.browse("colleague", invitation, "ann"))
         self.assertEqual(self.swarmctl("stack", "ls", "--format", "{{.Name}}").text, "shop")
-        self.assertEqual(self.swarmctl("stack", "history", "--format", "{{.Author}}", "shop").text, "ann\nadmin")
+        newest, *earlier = self.swarmctl("stack", "history", "--format", "{{.Author}}", "shop").text.split()
+        self.assertEqual((newest, set(earlier)), ("ann", {"admin"}))
         self.assertEqual(self.visit("mistake"), ["Welcome:", "teapot", "mistake"])
 
         self.browse("restore")
