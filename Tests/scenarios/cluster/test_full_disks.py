@@ -221,8 +221,8 @@ class FullNodesOfACluster(SmallDiskCase):
             self.exhaust(node, through=leader)
         self.fill(last)
         self.becomes(lambda: self.warns(last), True)
-        self.assertIn(unused, self.docker("system", "prune", "-f", node=last).stdout)
         self.assertIn("networks were not pruned", self.swarmctl("network", "prune", "-f", node=last).stderr)
+        self.assertIn(unused, self.docker("system", "prune", "-f", node=last).stdout)
         for node in (first, leader, last):
             self.free(node)
         for node in (first, leader):
