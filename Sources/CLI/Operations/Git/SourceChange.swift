@@ -3,7 +3,7 @@ import StackClient
 import SwarmClient
 
 /// A setting of a followed stack, by the name that `git follow --unset` takes.
-package enum SourceSetting: String, CaseIterable {
+package enum SourceSetting: String, CaseIterable, Sendable {
     case branch
     case composeFile = "compose-file"
     case edition, env
